@@ -45,6 +45,7 @@ void rebuild(Machine& m) {
   build_routing(m.table, m.view, m.log, m.settings,
                 {m.primary_here, replica, m.is_replica_role(), m.claims.yielding, m.lingering.handed,
                  m.lingering.deleted, m.now - m.settings.lease_ttl, outside_routes(m)});
+  m.table.slotless = !m.settings.slots;
   m.next_loss = m.wake_at(next_loss(m));
   forget_handed(m);
   // A graceful end takes primary_here, not the lease: what ran before it ran in time, and the fence must not

@@ -57,6 +57,11 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool rebalance = false;             // and as many shards as its servers are enough for
   std::vector<ServerAddress> follow;  // servers of another cluster, whose place this one is to take
   bool advises_witnesses = true;      // tells the provider who had better not be one
+  bool slots = true;                  // false: clients know nothing of them (set/set.hpp)
+  bool arbiter = false;               // it never takes data
+  bool takes_wishes = false;          // for a planned failover, from other nodes
+  std::size_t seeds = 0;              // so many are named
+  std::uint16_t sentinel_port = 0;    // only told to the others
   std::string server_version;
   Duration wall_offset{};  // wall time minus the machines' time; only printed (CLUSTER NODES)
 };

@@ -156,6 +156,7 @@ std::optional<CoreMessage> decode_numbers(std::string_view kind, const ShardId& 
     if (stands && offset && keys && synced) return RestartAnswer{shard, *stands, *offset, *keys, *synced};
   }
   if (kind == "handover?" || kind == "handover") return decode_hand_over(kind, shard, f);
+  if (kind == "failover!" && f.empty()) return FailoverWish{shard};
   if (kind == "link?" || kind == "link") return decode_link(kind, shard, f);
   if (kind.starts_with("keys")) return decode_keys(kind, shard, f);
   if (kind.starts_with("deal") || kind.starts_with("withdrawn")) return decode_dealing(kind, shard, f);
@@ -211,6 +212,7 @@ std::string encode(const CoreMessage& message) {
           [&](const DealGrant& m) { return line("deal", m.shard, number(m.number)); },
           [&](const WithdrawnQuestion& m) { return line("withdrawn?", m.shard, number(m.number)); },
           [&](const Withdrawn& m) { return line("withdrawn", m.shard, number(m.number)); },
+          [&](const FailoverWish& m) { return line("failover!", m.shard, ""); },
           [&](const LinkQuestion& m) { return line("link?", m.shard, ""); },
           [&](const LinkAnswer& m) {
             const auto text = [](const std::string& field) { return field.empty() ? "-" : field; };

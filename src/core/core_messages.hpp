@@ -126,11 +126,14 @@ struct KeysAnswer {
   std::uint64_t number = 0, session = 0;
   bool dropped = false;
 };
+struct FailoverWish {  // to a replica: a user wants it to begin a planned failover
+  ShardId shard;
+};
 using CoreMessage =
     std::variant<OffsetQuestion, OffsetAnswer, RestartNotice, RestartAnswer, ClaimQuestion, ClaimAnswer,
                  HandOverRequest, HandOverOffer, TakeQuestion, TakeAnswer, TakeOffer, MoveQuestion,
                  MoveConsent, DealQuestion, DealGrant, WithdrawnQuestion, Withdrawn, LinkQuestion, LinkAnswer,
-                 KeysQuestion, KeysAnswer>;
+                 KeysQuestion, KeysAnswer, FailoverWish>;
 
 constexpr std::size_t core_message_bytes_max = 256 * 1024;
 

@@ -28,6 +28,7 @@
 #include "core/services/offsets.hpp"
 #include "core/services/orders.hpp"
 #include "core/services/waits.hpp"
+#include "core/set/set_state.hpp"
 #include "core/slots/moving_keys.hpp"
 #include "core/slots/slot_changes.hpp"
 #include "core/slots/slot_place.hpp"
@@ -115,6 +116,7 @@ struct ShardLife {
   bool left_behind = false;       // proc_own_move.cpp: it could not follow its primary elsewhere
   Instant emptied_since = Instant::long_ago();  // proc_emptied_shard.cpp: long ago: it has slots
   FormationState formation;                     // formation/
+  SetState set;                                 // set/
 };
 
 struct Machine : ShardLife {
@@ -345,6 +347,7 @@ void step_hand_over(Machine& m);
 // ---- proc_manual_failover.cpp ----
 Reply start_manual_failover(Machine& m, bool force, bool takeover);
 void on_hand_over_offer(Machine& m, const NodeId& from, const HandOverOffer& offer);
+void on_failover_wish(Machine& m, const NodeId& from, const FailoverWish& wish);
 void step_manual_failover(Machine& m);
 void expect_promotion(Machine& m);
 bool arriving(const Machine& m);

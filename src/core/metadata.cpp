@@ -16,6 +16,17 @@ constexpr std::uint64_t epoch_max = 1'000'000'000'000'000'000;
 constexpr std::size_t history_bytes_max = 64;
 constexpr std::string_view node_prefix = "node:", shard_prefix = "shard:";
 
+struct Mark {  // a field of a node's info that is left out unless it holds
+  const char *name, *value;
+  bool NodeInfo::*field;
+};
+constexpr Mark marks[] = {
+    {"flags", "nofailover", &NodeInfo::no_failover}, {"confirms", "yes", &NodeInfo::confirms},
+    {"tells", "link", &NodeInfo::tells_link},        {"names", "keys", &NodeInfo::names_keys},
+    {"takes", "strings", &NodeInfo::takes_strings},  {"hears", "tcp", &NodeInfo::deaf},
+    {"knows", "wishes", &NodeInfo::takes_wishes},    {"slots", "no", &NodeInfo::slotless},
+    {"arbiter", "yes", &NodeInfo::arbiter}};
+
 std::optional<std::uint16_t> parse_port(std::string_view text) {
   const auto number = parse_number(text, 65'535);
   return number ? std::optional(static_cast<std::uint16_t>(*number)) : std::nullopt;
@@ -45,29 +56,10 @@ bool take_field(NodeInfo& info, std::string_view name, std::string_view value) {
   if (name == "client6") return text(info.client_ipv6);
   if (name == "cport") return port(info.client_port);
   if (name == "ctls") return port(info.client_tls_port);
-  if (name == "flags") {
-    info.no_failover = value == "nofailover";
-    return true;
-  }
-  if (name == "confirms") {
-    info.confirms = value == "yes";
-    return true;
-  }
-  if (name == "tells") {
-    info.tells_link = value == "link";
-    return true;
-  }
-  if (name == "names") {
-    info.names_keys = value == "keys";
-    return true;
-  }
-  if (name == "takes") {
-    info.takes_strings = value == "strings";
-    return true;
-  }
-  if (name == "hears") {
-    info.deaf = value == "tcp";
-    return true;
+  if (name == "sentinel") return port(info.sentinel_port);
+  if (name == "brings") info.brings_keys = value == "keys";
+  for (const auto& mark : marks) {
+    if (name == mark.name) info.*mark.field = value == mark.value;
   }
   if (name == "health") {
     info.health = value == "loading" ? "loading" : "online";
@@ -152,12 +144,11 @@ std::string node_info_text(const NodeInfo& info) {
   add("client6", info.client_ipv6);
   if (info.client_port != 0) text += " cport=" + std::to_string(info.client_port);
   if (info.client_tls_port != 0) text += " ctls=" + std::to_string(info.client_tls_port);
-  if (info.no_failover) text += " flags=nofailover";
-  if (info.confirms) add("confirms", "yes");
-  if (info.tells_link) add("tells", "link");
-  if (info.names_keys) add("names", "keys");
-  if (info.takes_strings) add("takes", "strings");
-  if (info.deaf) add("hears", "tcp");
+  if (info.sentinel_port != 0) add("sentinel", std::to_string(info.sentinel_port));
+  if (info.brings_keys) add("brings", *info.brings_keys ? "keys" : "nothing");
+  for (const auto& mark : marks) {
+    if (info.*mark.field) add(mark.name, mark.value);
+  }
   add("health", info.health);
   if (next_minor) add("unheard-of", "field");
   return text;

@@ -52,6 +52,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   const auto& self = m.view.self();
   auto info = own_info(m.settings, m.lacks_data());
   info.confirms = m.primary_here && m.log.in_sync();
+  info.slotless = m.table.slotless;
   info.deaf = status::is_deaf(m);
   desired[key_text(NodeInfoKey{self})] = node_info_text(info);
   if (!m.primary_here) return desired;

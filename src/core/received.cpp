@@ -41,6 +41,7 @@ void on_core_message(Machine& m, const contract::ReceivedFromCore& received) {
                         [&](const ClaimQuestion& q) { on_claim_question(m, received.from, q); },
                         [&](const ClaimAnswer& a) { on_claim_answer(m, received.from, a); },
                         [&](const HandOverRequest& r) { on_hand_over_request(m, received.from, r); },
+                        [&](const FailoverWish& w) { on_failover_wish(m, received.from, w); },
                         [&](const HandOverOffer& o) { on_hand_over_offer(m, received.from, o); },
                         [&](const TakeQuestion& q) { on_take_question(m, received.from, q); },
                         [&](const TakeOffer& o) { on_take_offer(m, received.from, o); },

@@ -141,6 +141,11 @@ Reply start_manual_failover(Machine& m, bool force, bool takeover) {
   return Reply::ok();
 }
 
+void on_failover_wish(Machine& m, const NodeId& from, const FailoverWish& wish) {
+  if (m.view.member(from) != nullptr && wish.shard == m.view.own_shard() && m.manual.phase == Phase::idle)
+    start_manual_failover(m, false, false);
+}
+
 void on_hand_over_offer(Machine& m, const NodeId& from, const HandOverOffer& offer) {
   auto& s = m.manual;
   const bool waiting = s.phase == Phase::asking || s.phase == Phase::catching_up;

@@ -23,6 +23,9 @@ NodeInfo own_info(const Settings& settings, bool loading) {
   info.tells_link = settings.tells_link;
   info.names_keys = settings.names_keys;
   info.takes_strings = settings.takes_strings;
+  info.takes_wishes = settings.takes_wishes;
+  info.arbiter = settings.arbiter;
+  info.sentinel_port = settings.sentinel_port;
   info.health = loading ? "loading" : "online";
   return info;
 }

@@ -58,6 +58,8 @@ struct RoutingTable {
     return outside_of(slot) != nullptr && outside->owner[slot] == outside->copied;
   }
 
+  bool slotless = false;         // clients know nothing of slots (set/set.hpp)
+  bool hands_over = false;       // FAILOVER was said to this primary
   bool cluster_ok = false;       // CLUSTER INFO cluster_state (its lease part is `lease_until`)
   std::string down_reason;       // text of -CLUSTERDOWN when not cluster_ok
   bool primary_here = false;     // this node holds the settled right of primaryship

@@ -73,6 +73,7 @@ bool parse_argument(std::string_view name, std::string_view text, OwnSettings& s
 
 OwnSettings::OwnSettings() {
   for (const Setting& setting : own_settings) {
+    if (const auto* text = std::get_if<TextSetting>(&setting.kind)) this->*text->value = text->otherwise;
     if (const auto* number = std::get_if<NumberSetting>(&setting.kind))
       this->*number->value = number->otherwise;
     if (const auto* choice = std::get_if<YesNoSetting>(&setting.kind))

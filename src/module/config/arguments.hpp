@@ -25,14 +25,18 @@ struct OwnSettings {
   bool sync_shortage_refuses = false;
   bool rebalance = false;
   bool keeper = false;
+  bool slots = false, arbiter = false;
+  std::int64_t sentinel_port = 0;
+  std::string sentinel_name, sentinel_password, sentinel_reconfig_script;
 };
 
 bool are_seeds(std::string_view text, std::string& error);
 bool are_followed(std::string_view text, std::string& error);
 
-struct TextSetting {  // empty by default
+struct TextSetting {
   std::string OwnSettings::*value;
   bool (*valid)(std::string_view text, std::string& error) = nullptr;  // false and a sentence; none: any text
+  const char* otherwise = "";
 };
 struct NumberSetting {
   std::int64_t OwnSettings::*value;
@@ -68,6 +72,17 @@ inline constexpr Setting own_settings[] = {
      "for each shard of such a cluster"},
     {"rebalance", YesNoSetting{&OwnSettings::rebalance, false}, Changed::by_restart,
      "such a cluster gets more or fewer shards as servers come and go"},
+    {"slots", YesNoSetting{&OwnSettings::slots, true}, Changed::by_restart,
+     "no: the servers keep [one data set](one-data-set.md), and clients know of no cluster"},
+    {"arbiter", YesNoSetting{&OwnSettings::arbiter, false}, Changed::by_restart,
+     "this server only votes, and never takes data"},
+    {"sentinel-port", NumberSetting{&OwnSettings::sentinel_port, 0, 0, 65'535}, Changed::by_restart,
+     "where it [answers as a Sentinel](one-data-set.md#the-sentinel-port); 0: nowhere"},
+    {"sentinel-name", TextSetting{&OwnSettings::sentinel_name, nullptr, "mymaster"}, Changed::by_restart,
+     "the name that clients ask for there"},
+    {"sentinel-password", TextSetting{&OwnSettings::sentinel_password}, Changed::by_restart, "of that port"},
+    {"sentinel-reconfig-script", TextSetting{&OwnSettings::sentinel_reconfig_script}, Changed::by_restart,
+     "a program that is run when the primary changes"},
     {"bind", TextSetting{&OwnSettings::bind}, Changed::by_restart,
      "addresses of the cluster bus; default: those of the server"},
     {"secret-file", TextSetting{&OwnSettings::secret_file}, Changed::by_restart,

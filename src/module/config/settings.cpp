@@ -35,7 +35,7 @@ core::Settings Settings::for_core() const {
                             std::to_string(version >> 16) + "." + std::to_string(version >> 8 & 0xff) + "." +
                                 std::to_string(version & 0xff));
   settings.takes_strings = writes_plain_strings(api_);
-  settings.tells_link = settings.names_keys = true;
+  settings.tells_link = settings.names_keys = settings.takes_wishes = true;
   settings.clear_bus = server_.yes("tls-cluster") && own.secrets.empty();
   settings.migration_bytes_per_second = own.migration_bytes_per_second;
   settings.shards = own.shards;
@@ -43,6 +43,10 @@ core::Settings Settings::for_core() const {
   settings.rebalance = own.rebalance;
   std::string error;  // checked when the setting was made
   parse_followed(own.follow, settings.follow, error);
+  settings.slots = own.slots;
+  settings.arbiter = own.arbiter;
+  settings.seeds = split_words(own.seeds).size();
+  settings.sentinel_port = static_cast<std::uint16_t>(own.sentinel_port);
   return settings;
 }
 

@@ -114,6 +114,7 @@ TEST_CASE("Core messages survive the way there and back") {
                                              MoveQuestion{shard, 5},
                                              MoveConsent{shard, 5},
                                              LinkQuestion{shard},
+                                             FailoverWish{shard},
                                              LinkAnswer{shard, 9, "abc", "::1:6379"},
                                              LinkAnswer{shard, 0, "", ""}};
   for (const auto& message : messages) {

@@ -56,6 +56,7 @@ TEST_CASE("the manual and the packaged configuration know all settings and their
   std::string expected;
   for (const Setting& setting : own_settings) {
     std::string otherwise, allowed;
+    if (const auto* text = std::get_if<TextSetting>(&setting.kind)) otherwise = text->otherwise;
     if (const auto* number = std::get_if<NumberSetting>(&setting.kind)) {
       otherwise = std::to_string(number->otherwise);
       allowed = std::to_string(number->least) + " to " + std::to_string(number->most);
