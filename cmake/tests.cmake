@@ -44,7 +44,7 @@ endfunction()
 
 option(VSWIM_UNIT_TESTS "build and run them here; tools/test with --asan has them under AddressSanitizer alone" ON)
 if(VSWIM_UNIT_TESTS)
-  foreach(layer base contract seal swim gossip shard_log wire provider core runtime module sim)
+  foreach(layer base contract seal swim gossip shard_log wire provider core sentinel runtime module sim)
     vswim_test_folder(unit/${layer} NAME unit_${layer} LABEL unit LINKS vswim_${layer})
   endforeach()
 endif()
