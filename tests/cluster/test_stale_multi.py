@@ -2,8 +2,7 @@
 """Cluster clients whose slot map is stale run MULTI ... EXEC at the new owner by themselves: they read MOVED while they
 queue, and start anew there. So do ioredis and iovalkey (npm) and Python's redis since 6.2.
 
-The first two are looked for below VSWIM_NODE_MODULES (default build/node/node_modules); to have them there:
-  npm install --prefix build/node ioredis iovalkey
+The first two are looked for below VSWIM_NODE_MODULES (default build/node/node_modules, where tools/setup installs them).
 Python's is looked for below VSWIM_PYTHON_REDIS (default build/python-redis, where tools/setup unpacks Debian sid's).
 """
 import os
