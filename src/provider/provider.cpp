@@ -262,6 +262,10 @@ std::vector<shard_log::Status> Provider::seat_statuses() const {
   return statuses;
 }
 const shard_log::ShardLog* Provider::own_seat() const { return state_->own_seat(); }
+const shard_log::ShardLog* Provider::seat_in(const ShardId& shard) const {
+  const auto found = state_->seats.find(shard);
+  return found == state_->seats.end() ? nullptr : &found->second;
+}
 const swim::Swim& Provider::membership() const { return *state_->swim; }
 const gossip::Gossip& Provider::global_gossip() const { return *state_->global; }
 

@@ -97,6 +97,7 @@ class Provider {
   std::vector<shard_log::Status> seat_statuses() const;
   bool is_moving() const;  // to another shard
   const shard_log::ShardLog* own_seat() const;
+  const shard_log::ShardLog* seat_in(const ShardId& shard) const;  // as witness, too; null: none
   const swim::Swim& membership() const;
   const gossip::Gossip& global_gossip() const;
 

@@ -17,6 +17,10 @@
 #include "provider/provider.hpp"
 #include "seal/keyring.hpp"
 
+namespace vswim::sentinel {
+struct Settings;
+}
+
 namespace vswim::runtime {
 
 class Keeper;
@@ -42,6 +46,7 @@ struct NodeSettings {
   std::string cluster_name;    // bound into everything sealed: two clusters may share a secret by mistake
   bool loopback_only = false;  // refuse what comes from other machines
   Keeper* keeper = nullptr;    // says what there is to say after this process; outlives the node
+  std::shared_ptr<const sentinel::Settings> sentinel;  // none: there is no such port
 };
 
 class Node {
@@ -60,8 +65,9 @@ class Node {
   // Another keyring for a node that was started with one; an empty one is not taken.
   void set_keyring(seal::Keyring keyring);
   void set_loopback_only(bool only);
-  void set_advertised(const Address& advertised);  // ip unset: as peers reach us
-  void stop(bool leave);                           // orderly: with `leave` the others are told
+  void set_sentinel(std::shared_ptr<const sentinel::Settings> settings);  // the port stays where it is
+  void set_advertised(const Address& advertised);                         // ip unset: as peers reach us
+  void stop(bool leave);  // orderly: with `leave` the others are told
 
   NodeId node_id() const;
   ShardId shard_id() const;

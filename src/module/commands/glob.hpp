@@ -1,12 +1,14 @@
-// Patterns of the server's kind (KEYS, SCAN MATCH): * ? [classes] \escapes. Pure.
+// Patterns of keys (KEYS, SCAN MATCH), and their slots. Pure.
 #pragma once
 
 #include <cstdint>
 #include <string_view>
 
+#include "base/glob.hpp"
+
 namespace vswim::module {
 
-bool glob_matches(std::string_view pattern, std::string_view text);
+using vswim::glob_matches;
 
 // The slot that all keys of this pattern are in: its hash tag, or the whole of it, has nothing that is
 // special. -1: they can be in any.

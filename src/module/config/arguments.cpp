@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "core/metadata.hpp"
 #include "module/filter/command_keys.hpp"
 
 namespace vswim::module {
@@ -162,6 +163,14 @@ bool parse_followed(std::string_view text, std::vector<core::ServerAddress>& ser
 bool are_followed(std::string_view text, std::string& error) {
   std::vector<core::ServerAddress> servers;
   return parse_followed(text, servers, error);
+}
+
+// It stands between spaces in events, and between commas in INFO.
+bool is_sentinel_name(std::string_view text, std::string& error) {
+  constexpr std::size_t name_bytes_max = 256;
+  if (!text.empty() && core::plain_name(text, name_bytes_max)) return true;
+  error = "a name has 1 to 256 printable characters, and no space, comma, quote or bracket";
+  return false;
 }
 
 std::vector<std::string> parse_bind(std::string_view text) {

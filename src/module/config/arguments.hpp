@@ -31,6 +31,7 @@ struct OwnSettings {
 };
 
 bool are_seeds(std::string_view text, std::string& error);
+bool is_sentinel_name(std::string_view text, std::string& error);
 bool are_followed(std::string_view text, std::string& error);
 
 struct TextSetting {
@@ -78,8 +79,8 @@ inline constexpr Setting own_settings[] = {
      "this server only votes, and never takes data"},
     {"sentinel-port", NumberSetting{&OwnSettings::sentinel_port, 0, 0, 65'535}, Changed::by_restart,
      "where it [answers as a Sentinel](one-data-set.md#the-sentinel-port); 0: nowhere"},
-    {"sentinel-name", TextSetting{&OwnSettings::sentinel_name, nullptr, "mymaster"}, Changed::by_restart,
-     "the name that clients ask for there"},
+    {"sentinel-name", TextSetting{&OwnSettings::sentinel_name, is_sentinel_name, "mymaster"},
+     Changed::by_restart, "the name that clients ask for there"},
     {"sentinel-password", TextSetting{&OwnSettings::sentinel_password}, Changed::by_restart, "of that port"},
     {"sentinel-reconfig-script", TextSetting{&OwnSettings::sentinel_reconfig_script}, Changed::by_restart,
      "a program that is run when the primary changes"},
