@@ -1,7 +1,10 @@
 # vswim_faster(<target>): with VSWIM_FASTER the standard headers that most files include come precompiled, and of the
 # targets named here several files are compiled as one. In the others files have local names in common.
-set(compiled_together vswim_contract vswim_gossip vswim_provider vswim_runtime vswim_shard_log vswim_sim property unit_core
-    unit_provider unit_shard_log unit_swim unit_wire)
+set(compiled_together vswim_contract vswim_gossip vswim_provider vswim_runtime vswim_sentinel vswim_shard_log vswim_sim property
+    unit_core unit_provider unit_shard_log unit_swim unit_wire)
+# With VSWIM_GROUPS also of these, in groups that have none. Any edit may change the groups: it is for builds from nothing.
+option(VSWIM_GROUPS "with VSWIM_FASTER: more files as one, chosen when cmake runs" OFF)
+set(compiled_in_groups vswim_core vswim_module vswim_swim vswim_wire unit_base unit_gossip unit_module unit_seal unit_sim)
 if(VSWIM_FASTER)
   set(CMAKE_CXX_COMPILE_OPTIONS_PIE -fPIC) # one precompiled header for libraries and programs
   add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-fpch-preprocess>)
@@ -17,6 +20,14 @@ function(vswim_faster target)
   target_precompile_headers(${target} REUSE_FROM vswim_standard_headers)
   if(target IN_LIST compiled_together)
     set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 8)
+  elseif(VSWIM_GROUPS AND target IN_LIST compiled_in_groups)
+    get_target_property(sources ${target} SOURCES)
+    execute_process(COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/cmake/unity_groups.py ${sources} OUTPUT_VARIABLE groups
+                    COMMAND_ERROR_IS_FATAL ANY)
+    foreach(source group IN ZIP_LISTS sources groups)
+      set_source_files_properties(${source} PROPERTIES UNITY_GROUP group_${group})
+    endforeach()
+    set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   endif()
 endfunction()
 

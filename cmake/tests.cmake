@@ -2,7 +2,7 @@
 # Labels: unit, property, scenarios, host, house, cluster, and whatever a folder of its own declares.
 
 set(PYTHON /usr/bin/python3) # Debian's, not the first on PATH: its client libraries belong to it
-foreach(label unit property scenarios) # "ninja label_unit" builds what "ctest -L unit" runs
+foreach(label unit property scenarios cluster) # "ninja label_unit" builds what "ctest -L unit" runs
   add_custom_target(label_${label})
 endforeach()
 
@@ -115,7 +115,9 @@ endif()
 foreach(helper trace_module other_module sick_disk stepped_clock)
   add_library(${helper} MODULE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/${helper}.cpp)
   set_target_properties(${helper} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+  add_dependencies(label_cluster ${helper})
 endforeach()
+add_dependencies(label_cluster valkey_swim valkey_swim_next)
 foreach(preloaded sick_disk stepped_clock)
   target_sources(${preloaded} PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/no_deepbind.cpp)
   target_link_libraries(${preloaded} PRIVATE ${CMAKE_DL_LIBS})
@@ -141,7 +143,8 @@ if(VSWIM_SANITIZE)
 endif()
 
 # Scripts have ports and namespaces of their own and wait most of their time, so that some run at once; of those that keep
-# a processor busy, or stop processes at moments that they choose, only one.
+# a processor busy, or stop processes at moments that they choose, only one. These start first (COST), or the last of them
+# would run with nothing beside them.
 set(busy_scripts clock_steps disk_faults fence history isolation judged_faults manual_failover migrate_under_load mixed_faults module_fence
                  reshard_under_load stops)
 set(cluster_environment
@@ -163,13 +166,13 @@ foreach(script IN LISTS cluster_tests)
   string(REGEX REPLACE "^test_" "" name ${name})
   vswim_cluster_test(${name} ${script} 8.0)
   if(name IN_LIST busy_scripts)
-    set_tests_properties(cluster.${name} PROPERTIES RESOURCE_LOCK processor)
+    set_tests_properties(cluster.${name} PROPERTIES RESOURCE_LOCK processor COST 1000)
   endif()
 endforeach()
 set_property(TEST cluster.failover APPEND PROPERTY LABELS failover)
 # A primary that is preempted between its answer to MIGRATE and its write to its replica loses the key when it is killed
 # there (natively too): this one has the processors for itself.
-set_tests_properties(cluster.reshard_under_load PROPERTIES RUN_SERIAL ON)
+set_tests_properties(cluster.reshard_under_load PROPERTIES RUN_SERIAL ON COST 2000)
 # Where connections with subscriptions cannot be made to wait, and errors of calls are left behind.
 vswim_cluster_test(client_states_8.1 ${PROJECT_SOURCE_DIR}/tests/cluster/test_client_states.py 8.1)
 # Where 9.1 goes ways of its own: it runs a script's commands without a client, holds the reply of a plain write itself, tells of
@@ -191,5 +194,5 @@ endforeach()
 
 # Random sequences of commands against a native cluster, on all servers (docs/testing.md).
 add_test(NAME differential COMMAND ${runner} ${PYTHON} ${PROJECT_SOURCE_DIR}/tests/differential/differential.py --suite)
-set_tests_properties(differential PROPERTIES LABELS cluster TIMEOUT 900 SKIP_RETURN_CODE 77 RESOURCE_LOCK processor
+set_tests_properties(differential PROPERTIES LABELS cluster TIMEOUT 900 SKIP_RETURN_CODE 77 RESOURCE_LOCK processor COST 1000
                                              ENVIRONMENT "${cluster_environment}")
