@@ -9,6 +9,7 @@
 #include "core/failover/takeover.hpp"
 #include "core/machine.hpp"
 #include "core/migration/migration_steps.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -45,7 +46,8 @@ void rebuild(Machine& m) {
   build_routing(m.table, m.view, m.log, m.settings,
                 {m.primary_here, replica, m.is_replica_role(), m.claims.yielding, m.lingering.handed,
                  m.lingering.deleted, m.now - m.settings.lease_ttl, outside_routes(m)});
-  m.table.slotless = !m.settings.slots;
+  m.table.slotless = is_slotless(m);
+  m.table.hands_over = m.set.heir && !m.set.aborted;
   m.next_loss = m.wake_at(next_loss(m));
   forget_handed(m);
   // A graceful end takes primary_here, not the lease: what ran before it ran in time, and the fence must not
@@ -96,6 +98,7 @@ void step(Machine& m) {
   step_takes(m);
   offer_handed_over(m);
   run_slot_jobs(m);
+  step_named_heir(m);
   step_hand_over(m);
   step_manual_failover(m);
   step_graceful_end(m);
@@ -422,7 +425,7 @@ bool Core::may_feed(Instant now, const ServerAddress& asker) const {
   if (!VSWIM_RULE(psync)) return true;
   const auto& m = *state_;
   const bool has_data = m.primary_here || (outside_primary(m) && m.engine.ran_on);
-  if (!has_data || now >= m.lease_now() || would_wipe(m, asker)) return false;
+  if (!has_data || now >= m.lease_now() || would_wipe(m, asker) || gets_no_data(m, asker)) return false;
   // A fresh node at the address of one that lost its state: whoever asks is a replica of that one, which
   // must not lose its data here.
   return m.log.slots().owns_any() || m.view.members_of(m.view.own_shard()).size() > 1;

@@ -7,6 +7,7 @@
 #include "core/failover/standing.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -53,6 +54,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   auto info = own_info(m.settings, m.lacks_data());
   info.confirms = m.primary_here && m.log.in_sync();
   info.slotless = m.table.slotless;
+  info.brings_keys = brings_keys(m);
   info.deaf = status::is_deaf(m);
   desired[key_text(NodeInfoKey{self})] = node_info_text(info);
   if (!m.primary_here) return desired;

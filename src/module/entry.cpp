@@ -71,13 +71,14 @@ void on_command_result(Ctx*, ServerEvent, std::uint64_t, void* data) {
   if (loaded->host) host().command_ran(*static_cast<const CommandResult*>(data));  // not while it is made
 }
 void on_key(Ctx*, ServerEvent, std::uint64_t what, void* data) {
-  if (what == event::key_overwritten) return;
+  if (what == event::key_overwritten || host().routing().slotless) return;
   const String* name = loaded->api.GetKeyNameFromModuleKey(static_cast<const KeyInfo*>(data)->key);
   host().keyspace().removed(loaded->api.text(name));
 }
 int on_notification(Ctx* ctx, int type, const char*, String* key) {
   if ((type & (notify::new_key | notify::loaded)) != 0) {
-    host().keyspace().added(loaded->api.text(key), loaded->api.GetSelectedDb(ctx));
+    if (!host().routing().slotless)
+      host().keyspace().added(loaded->api.text(key), loaded->api.GetSelectedDb(ctx));
   } else {
     host().key_written(ctx, key, (type & notify::evicted) != 0);
   }
@@ -85,8 +86,9 @@ int on_notification(Ctx* ctx, int type, const char*, String* key) {
 }
 void on_flush(Ctx*, ServerEvent, std::uint64_t what, void* data) {
   const auto* info = static_cast<const FlushInfo*>(data);
-  if (what == event::flush_start && info->database <= 0) host().emptied();
+  if (what == event::flush_start && (info->database <= 0 || host().routing().slotless)) host().emptied();
 }
+void on_swap(Ctx*, ServerEvent, std::uint64_t, void*) { host().swapped(); }
 void on_loading(Ctx*, ServerEvent, std::uint64_t what, void*) { host().loading_changed(what); }
 void on_role(Ctx*, ServerEvent, std::uint64_t, void*) { host().role_changed(); }
 // Other modules may remove keys of which no notification tells. Nobody else does, and being told of keys costs
@@ -113,12 +115,19 @@ void on_shutdown(Ctx*, ServerEvent, std::uint64_t, void*) { host().shutting_down
 bool subscribe(Ctx* ctx) {
   const Api& api = loaded->api;
   const std::pair<ServerEvent, EventFunction> events[] = {
-      {event::event_loop, on_loop},          {event::client_change, on_client},
-      {event::flush_db, on_flush},           {event::loading, on_loading},
-      {event::role_changed, on_role},        {event::replica_change, on_role},
-      {event::primary_link_change, on_role}, {event::config, on_config},
-      {event::module_change, on_module},     {event::shutdown, on_shutdown},
-      {event::cron_loop, on_beat},           {event::saving, on_saving},
+      {event::event_loop, on_loop},
+      {event::client_change, on_client},
+      {event::flush_db, on_flush},
+      {event::loading, on_loading},
+      {event::role_changed, on_role},
+      {event::replica_change, on_role},
+      {event::primary_link_change, on_role},
+      {event::config, on_config},
+      {event::module_change, on_module},
+      {event::shutdown, on_shutdown},
+      {event::cron_loop, on_beat},
+      {event::saving, on_saving},
+      {event::swap_db, on_swap},
   };
   for (const auto& [which, function] : events) {
     if (api.SubscribeToServerEvent(ctx, which, function) != api_ok) return false;

@@ -40,6 +40,7 @@ std::unique_ptr<Host> Host::start(const Api& api, Ctx* ctx, OwnSettings& own, co
     return nullptr;
   }
   if (!host->start_node(error)) return nullptr;
+  if (host->routing().slotless) host->slots_changed();
   host->graceful_.install(callbacks.signal);
   host->settings_.shorten_sync_delay();
   host->arm(runtime::instant_now());
@@ -110,6 +111,8 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
     return counter.found().present > 0;
   });
   apply_to_commands();
+  engine_.has_databases = !own.slots;
+  situation_.arbiter = own.arbiter;
   run_as_.tell_published([this](String** words, bool shard) { publications_.on_published(words, shard); });
 }
 
@@ -174,7 +177,7 @@ void Host::turn() {
 void Host::after_beat() {
   const Instant now = runtime::instant_now();
   access_.users_changed();  // other modules may change them unseen
-  const bool idle = api_.DbSize(ctx_) == reported_.keys && now < core_.routing().lease_until;
+  const bool idle = engine_.keys() == reported_.keys && now < core_.routing().lease_until;
   if (!idle || now >= next_beat_) work(now);
 }
 
@@ -270,6 +273,8 @@ void Host::pump() {
     }
     actions_.push_back(std::move(action));
   }
+  if (slotless_ != core_.routing().slotless) slots_changed();
+  filter_.step_down.review(now);
   confirmations_.begin();
   held_.review(core_.routing().builds);
   blocking_.review(ctx_);
@@ -296,6 +301,9 @@ void Host::before_sleep() {
     situation_.native_replica = engine_.native_replica();
     report_wanted_ = true;
   }
+  // In a set the server itself keeps what CLIENT PAUSE puts off, and runs it past the filter.
+  if (slotless_ && core_.routing().served[0] && filter_.is_paused()) fence_.may_run(core_.routing());
+  if (filter_.step_down.part_with_answered()) loop_.wake();
   if (confirmations_.look(runtime::instant_now())) pump();
   recheck_waiting();  // who is redirected hears it before a change of role ends all waits in the server's
                       // words
@@ -364,7 +372,10 @@ void Host::perform(core::EngineAction& action) {
                    fence_.cut_off();  // REPLICAOF itself spares those whom CLIENT PAUSE holds
                    engine_.follow(target);
                  },
-                 [&](const core::Promote&) { engine_.promote(); },
+                 [&](const core::Promote&) {
+                   engine_.promote();
+                   if (std::exchange(counted_behind_, false)) count_anew();
+                 },
                  [&](const core::Detach& why) {
                    fence_.cut_off();
                    engine_.detach(why.reason);
@@ -397,6 +408,7 @@ void Host::perform(core::EngineAction& action) {
 
 void Host::work_on_keys(Instant now) {
   keys_.index.step(ctx_, keys_.counts(), now);
+  if (!slotless_) keys_.count_by_index();
   listings_.review(now);
   scan_.review();
   if (keys_.dropper.working()) keys_.dropper.keep_what_came_back(core_.routing());
@@ -440,7 +452,7 @@ void Host::bring_up_to_date(std::string_view cluster_command) {
   if (settings_wanted_) apply_settings(runtime::instant_now());  // CONFIG SET in the same transaction
   if (usage_.enabled() && is("slot-stats")) usage_.settle();
   // They ask whether there are keys, of this moment: FLUSHALL may have come just before.
-  if ((is("reset") || is("replicate") || is("flushslots")) && actions_.empty())
+  if ((is("reset") || is("replicate") || is("flushslots") || is("handover")) && actions_.empty())
     report_engine(runtime::instant_now());
 }
 

@@ -82,6 +82,7 @@ class Host {
   }
   void key_written(Ctx* ctx, String* key, bool evicted);
   void emptied();
+  void swapped();  // two databases
   void loading_changed(std::uint64_t what);
   void role_changed();
   void modules_changed();
@@ -124,6 +125,7 @@ class Host {
   void hold_migrations(std::optional<bool> pause, std::optional<bool> failover);
   void ask_outside(std::vector<core::OutsideQuestion> questions);
   void reset_statistics();
+  std::string other_databases() const;  // how many keys are in which, above 0; empty: none
   // MIGRATE (commands/migrate_command.hpp)
   void name_keys(core::CommandTicket ticket, core::MovingKeys keys, Duration patience);
   void run_named_migrate(Ctx* ctx, core::CommandTicket ticket, std::vector<String*>& words);
@@ -149,6 +151,8 @@ class Host {
   bool spares_waiting(Instant now);
   void apply_settings(Instant now);
   void apply_to_commands();
+  void slots_changed();
+  void count_anew();
   void arm(Instant now);
 
   const Api& api_;
@@ -201,6 +205,8 @@ class Host {
   Instant next_pulse_{}, next_beat_{};
   core::EngineReport reported_;
   bool beat_ = false, ended_ = false;
+  bool slotless_ = false;        // keys are not counted by slot
+  bool counted_behind_ = false;  // as a replica, which may have got commands over several slots after that
 };
 
 }  // namespace vswim::module

@@ -7,6 +7,7 @@
 #include "module/commands/latency_command.hpp"
 #include "module/commands/migrate_command.hpp"
 #include "module/commands/refused_commands.hpp"
+#include "module/commands/set_commands.hpp"
 #include "module/commands/shutdown_command.hpp"
 #include "module/commands/transaction_commands.hpp"
 #include "module/commands/visible_keys.hpp"
@@ -95,7 +96,11 @@ constexpr SpecialCommand special_commands[] = {
     {.kind = Special::copy, .names = {"copy"}, .refused = refused_copy},
     {.kind = Special::sort, .names = {"sort", "sort_ro"}, .refused = refused_sort},
     {.kind = Special::replicaof, .names = {"replicaof", "slaveof"}, .refused = refused_replicaof},
-    {.kind = Special::failover, .names = {"failover"}, .refused = refused_failover},
+    {.kind = Special::failover,
+     .names = {"failover"},
+     .refused = refused_failover,
+     .answer = answer_failover,
+     .counted = true},
 
     // ---- what the routing asks for ----
     {.kind = Special::import_keys, .names = {"restore", "restore-asking"}},
@@ -112,7 +117,34 @@ constexpr SpecialCommand special_commands[] = {
      .names = {"latency"},
      .ours = asks_for_histograms,
      .answer = answer_histograms},
+
+    // ---- in one data set only ----
+    {.kind = Special::role, .names = {"role"}, .answer = answer_role},
 };
+
+// What is otherwise in one data set. An entry without more is the server's own command there.
+constexpr SpecialCommand otherwise_in_sets[] = {
+    {.kind = Special::cluster_scan, .refused = refused_without_cluster, .before = refuse_in_set},
+    {.kind = Special::info, .before = before_role, .ours = always},
+    {.kind = Special::debug},
+    {.kind = Special::asking},
+    {.kind = Special::multi, .before = before_multi_in_set},
+    {.kind = Special::exec, .before = before_exec_in_set},
+    {.kind = Special::select},
+    {.kind = Special::swapdb},
+    {.kind = Special::move},
+    {.kind = Special::copy},
+    {.kind = Special::sort},
+    {.kind = Special::replicaof, .refused = refused_replicaof_in_set},
+    {.kind = Special::failover, .ours = always},
+    {.kind = Special::role, .before = before_role},
+};
+
+constexpr auto in_sets = [] {
+  auto all = std::to_array(special_commands);
+  for (const SpecialCommand& other : otherwise_in_sets) all[static_cast<std::size_t>(other.kind)] = other;
+  return all;
+}();
 
 // In the enumeration's order: found by its number.
 consteval bool in_order() {
@@ -125,8 +157,8 @@ static_assert(in_order());
 
 }  // namespace
 
-const SpecialCommand& special_command(Special kind) {
-  return special_commands[static_cast<std::size_t>(kind)];
+const SpecialCommand& special_command(Special kind, bool in_set) {
+  return (in_set ? in_sets.data() : special_commands)[static_cast<std::size_t>(kind)];
 }
 
 Special special_of(std::string_view name) {

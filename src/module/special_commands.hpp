@@ -34,7 +34,8 @@ struct SpecialCommand {
   bool counted = false;
 };
 
-const SpecialCommand& special_command(Special kind);
+// `in_set`: where clients know nothing of slots.
+const SpecialCommand& special_command(Special kind, bool in_set = false);
 Special special_of(std::string_view name);
 
 }  // namespace vswim::module

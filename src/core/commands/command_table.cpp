@@ -14,7 +14,7 @@ struct Entry {
   Command command;
 };
 
-constexpr std::array<Entry, 36> entries = {{
+constexpr std::array<Entry, 39> entries = {{
     {"addslots", -3, Command::addslots},
     {"addslotsrange", -4, Command::addslotsrange},
     {"bumpepoch", 2, Command::bumpepoch},
@@ -23,6 +23,8 @@ constexpr std::array<Entry, 36> entries = {{
     {"countkeysinslot", 3, Command::countkeysinslot},
     {"delslots", -3, Command::delslots},
     {"delslotsrange", -4, Command::delslotsrange},
+    {"disable", 2, Command::disable},
+    {"enable", 2, Command::enable},
     {"events", -2, Command::events},
     {"failover", -2, Command::failover},
     {"flushslot", -3, Command::flushslot},
@@ -31,6 +33,7 @@ constexpr std::array<Entry, 36> entries = {{
     {"forget", 3, Command::forget},
     {"getkeysinslot", 4, Command::getkeysinslot},
     {"getslotmigrations", 2, Command::getslotmigrations},
+    {"handover", -2, Command::handover},
     {"help", 2, Command::help},
     {"info", 2, Command::info},
     {"keyslot", 3, Command::keyslot},
@@ -75,6 +78,10 @@ constexpr std::string_view help_lines[] = {
     "    Take these slots away from this node's shard.",
     "DELSLOTSRANGE <start slot> <end slot> [<start slot> <end slot> ...]",
     "    Take these ranges of slots away from this node's shard.",
+    "DISABLE",
+    "    Take ENABLE back, while this shard has all slots.",
+    "ENABLE",
+    "    Make one data set (swim.slots no) a cluster.",
     "EVENTS [JSON] [<count>]",
     "    What happened lately: failovers, servers that failed or came back, slots that moved.",
     "FLUSHSLOT <slot> [ASYNC|SYNC]",
@@ -91,6 +98,8 @@ constexpr std::string_view help_lines[] = {
     "    Names of keys in a slot.",
     "GETSLOTMIGRATIONS",
     "    Migrations of slots that go on here or ended lately, newest first.",
+    "HANDOVER [TO <host> <port>] [TIMEOUT <milliseconds>] [ABORT]",
+    "    Have a replica take over from this primary; in one data set this is FAILOVER.",
     "INFO",
     "    State and counters of the cluster.",
     "KEYRING (LIST|INSTALL|USE <key-id> [FORCE]|REMOVE <key-id> [FORCE])",

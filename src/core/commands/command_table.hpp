@@ -46,7 +46,10 @@ enum class Command : std::uint8_t {
   slots,
   status,
   events,
-  follow
+  follow,
+  enable,
+  disable,
+  handover
 };
 
 using Arguments = std::vector<std::string>;

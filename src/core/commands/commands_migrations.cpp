@@ -4,6 +4,7 @@
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 #include "core/migration/migration_steps.hpp"
+#include "core/set/set.hpp"
 #include "core/slots/slot_batch.hpp"
 
 namespace vswim::core {
@@ -53,6 +54,7 @@ std::string parse_target(const Machine& m, const std::string& text, SlotGift& gi
   if (!node) return "ERR Unknown node name: " + text;
   if (*node == m.view.self()) return "ERR Target node can not be this node.";
   if (!m.view.is_primary(*node)) return "ERR Target node is not a primary";
+  if (is_arbiter(m, *node)) return "ERR Target node is an arbiter (swim.arbiter), and takes no data";
   gift.to = m.view.member(*node)->shard;
   if (gift.to == m.view.own_shard()) return "ERR Target node is in this node's shard";
   return "";

@@ -4,6 +4,7 @@
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -128,7 +129,12 @@ Reply view_command(Machine& m, Command command, const Invocation& call) {
 void run_command(Machine& m, const Invocation& call) {
   const auto parsed = parse_command(call.arguments);
   if (!parsed.command) return m.reply(call.ticket, Reply::error(parsed.error));
+  if (auto refusal = refusal_in_set(m, *parsed.command, call.arguments); !refusal.empty())
+    return m.reply(call.ticket, Reply::error(std::move(refusal)));
   switch (*parsed.command) {
+    case Command::enable:
+    case Command::disable: return enable_command(m, call, *parsed.command == Command::enable);
+    case Command::handover: return m.reply(call.ticket, name_heir(m, call.arguments));
     case Command::addslots:
     case Command::addslotsrange:
     case Command::delslots:

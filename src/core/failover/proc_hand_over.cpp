@@ -9,6 +9,7 @@
 
 #include "base/mutation.hpp"
 #include "core/machine.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -110,6 +111,7 @@ std::string over(const Machine& m) {
   const auto* heir = m.view.member(m.hand_over.heir);
   if (heir == nullptr || heir->shard != m.view.own_shard()) return "the replica left the shard";
   if (heir->health == contract::Health::fail) return "the replica failed";
+  if (is_heir_no_more(m, heir->id)) return "it is not wanted any more";
   if (m.due(m.hand_over.end)) return "it took too long";
   if (m.due(m.hand_over.limit)) return "the replica does not answer any more";
   return "";
@@ -130,6 +132,7 @@ void on_hand_over_request(Machine& m, const NodeId& from, const HandOverRequest&
   if (request.shard != m.view.own_shard() || sender == nullptr || sender->shard != request.shard) return;
   if (sender->health == contract::Health::fail || !m.primary_here || !m.leased()) return;
   if (m.end.phase != EndState::Phase::idle) return;  // it hands over anyway
+  if (is_heir_no_more(m, from)) return;
   auto& f = m.hand_over;
   if (f.phase == Phase::open) {
     if (!fenced_in_log(m) && !f.doubtful) begin(m, from, request);

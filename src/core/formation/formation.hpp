@@ -1,6 +1,6 @@
 // A cluster that forms itself: fresh servers look for others at their seeds, agree on one of them, which deals
-// out the slots (proc_dealing.cpp: never two), and become replicas where one is missing. settings.shards is 0
-// where none of this happens.
+// out the slots (proc_dealing.cpp: never two), and become replicas where one is missing. So do those of
+// a set (set/set.hpp).
 #pragma once
 
 #include <cstdint>
@@ -76,7 +76,8 @@ std::optional<NodeId> successor_of(const Machine& m, const contract::Member& gon
 // ---- proc_formation.cpp ----
 // To join one of these, by their bus addresses; none: the seeds.
 void look_at(Machine& m, std::vector<Address> servers);
-// Alone in its shard, without slots and keys: can be anything yet.
+bool forms_itself(const Machine& m);
+// Alone in its shard, without slots and keys: can be anything yet. A set may begin with keys.
 bool is_free(const Machine& m);
 bool cluster_has_slots(const Machine& m);  // or they are dealt
 bool every_slot_has_owner(const Machine& m);

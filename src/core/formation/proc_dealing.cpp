@@ -11,6 +11,7 @@
 #include "core/formation/word.hpp"
 #include "core/machine.hpp"
 #include "core/placement/picture.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -22,7 +23,9 @@ constexpr Duration patience =
 constexpr Duration job_limit = seconds(10);
 constexpr std::size_t ranges_named_max = 8;
 
-std::size_t shards_of(const Machine& m) { return static_cast<std::size_t>(m.settings.shards); }
+std::size_t shards_of(const Machine& m) {
+  return m.table.slotless ? 1 : static_cast<std::size_t>(m.settings.shards);
+}
 std::size_t replicas_of(const Machine& m) { return static_cast<std::size_t>(m.settings.replicas); }
 
 std::size_t needed(const Machine& m) {
@@ -69,6 +72,7 @@ void note_servers(Machine& m, std::size_t here) {
 void deal(Machine& m, std::vector<PlacedServer> servers) {
   const auto& f = m.formation;
   std::erase_if(servers, [&](const PlacedServer& server) { return !f.grants.contains(server.id); });
+  std::erase_if(servers, [&](const PlacedServer& server) { return is_arbiter(m, server.id); });
   std::partition(servers.begin(), servers.end(),
                  [&](const PlacedServer& server) { return server.id == m.view.self(); });
   auto shards = choose_primaries(servers, shards_of(m));
@@ -114,8 +118,9 @@ bool has_enough_grants(const Machine& m) {
 void step_dealing(Machine& m) {
   auto& f = m.formation;
   const auto servers = servers_here(m);
-  note_servers(m, servers.size());
-  if (servers.size() < needed(m) || servers.size() < 2) {
+  const auto takers = m.table.slotless ? founders_of_set(m, servers) : servers;
+  if (!m.table.slotless) note_servers(m, servers.size());
+  if (servers.size() < needed(m) || servers.size() < 2 || takers.empty()) {
     f.enough_since.reset();
     return;
   }
@@ -140,11 +145,11 @@ void step_dealing(Machine& m) {
   if (!has_enough_grants(m)) return;
   if (!f.agreed_since) f.agreed_since = m.now;
   const bool all = f.grants.size() >= shards_of(m) * (1 + replicas_of(m));
-  if ((all || m.now >= *f.agreed_since + patience) && !in_flight(m, f.look)) deal(m, servers);
+  if ((all || m.now >= *f.agreed_since + patience) && !in_flight(m, f.look)) deal(m, takers);
 }
 
 void on_deal_question(Machine& m, const NodeId& from, const DealQuestion& question) {
-  const bool may_grant = m.settings.shards != 0 && is_free(m) && !cluster_has_slots(m);
+  const bool may_grant = forms_itself(m) && is_free(m) && !cluster_has_slots(m);
   if (!may_grant || !m.speaks_for_another(from, question.shard)) return;
   if (question.shards != m.settings.shards || question.replicas != m.settings.replicas) {
     if (!std::exchange(m.formation.told_of_settings, true))

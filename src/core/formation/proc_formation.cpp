@@ -9,6 +9,7 @@
 #include "core/formation/word.hpp"
 #include "core/machine.hpp"
 #include "core/migration/migration_steps.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -43,9 +44,14 @@ bool every_slot_has_owner(const Machine& m) {
   return std::ranges::find(m.table.owner, RoutingTable::unowned) == m.table.owner.end();
 }
 
+bool forms_itself(const Machine& m) {
+  return m.table.slotless ? set_forms_itself(m) : m.settings.shards != 0;
+}
+
 bool is_free(const Machine& m) {
   return m.primary_here && may_move(m) && m.only_member() && !m.log.slots().owns_any() &&
-         m.slot_jobs.queue.empty() && !an_import_is_open(m) && m.engine.report.keys == 0;
+         m.slot_jobs.queue.empty() && !an_import_is_open(m) &&
+         (m.engine.report.keys == 0 || m.table.slotless);
 }
 
 bool may_join(const Machine& m, const contract::JoinReview& review) {
@@ -58,11 +64,12 @@ bool may_join(const Machine& m, const contract::JoinReview& review) {
 
 void step_formation(Machine& m) {
   finish_dealing(m);
-  if (m.settings.shards == 0) return;
+  if (!forms_itself(m)) return;
   forget_replaced(m);
-  step_rebalance(m);
+  if (!m.table.slotless) step_rebalance(m);
   if (!is_free(m)) return;
   if (!cluster_has_slots(m)) {
+    m.unpublished |= m.table.slotless;  // whether it brings keys
     step_dealing(m);
     look_for_others(m);
   } else {

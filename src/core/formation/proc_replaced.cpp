@@ -4,6 +4,7 @@
 
 #include "core/formation/formation.hpp"
 #include "core/machine.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -67,7 +68,8 @@ void forget_replaced(Machine& m) {
   if (!forgets_for_all(m)) return;
   for (auto& [id, gone_at] : since) {
     const auto& member = *m.view.member(id);
-    if (m.now < gone_at + gone_for || !others_have_its_data(m, member) || !successor_of(m, member)) continue;
+    const bool needless = is_arbiter(m, id) || others_have_its_data(m, member);
+    if (m.now < gone_at + gone_for || !needless || !successor_of(m, member)) continue;
     gone_at = m.now;  // tried again after as long
     m.note(NoteLevel::notice,
            m.name_of(id) + " has lost its disk, and another server is in its place: forgotten");

@@ -7,6 +7,7 @@
 #include "core/formation/formation.hpp"
 #include "core/machine.hpp"
 #include "core/placement/picture.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -28,12 +29,28 @@ std::optional<ShardId> own_place(Machine& m, const Picture& picture) {
   return chosen.begin()->second;
 }
 
+void ask_for_place(Machine& m) {
+  auto& f = m.formation;
+  const auto primary = m.view.primary_of(*f.place);
+  if (!primary) return;
+  f.question = m.rng.next() >> 2;
+  m.send(*primary, MoveQuestion{*f.place, f.question});
+}
+
+// There is a place for everybody.
+void join_set(Machine& m) {
+  if (m.engine.report.keys > 0) return note_left_out(m);
+  m.formation.place = m.owner_of(0);
+  ask_for_place(m);
+}
+
 }  // namespace
 
 void fill_vacancy(Machine& m) {
   auto& f = m.formation;
   f.question = 0;
-  if (!every_slot_has_owner(m)) return;
+  if (!every_slot_has_owner(m) || m.settings.arbiter) return;
+  if (m.table.slotless) return join_set(m);
   const auto picture = picture_of(m);
   const auto place = own_place(m, picture);
   if (place != f.place) f.place_since = m.now;
@@ -41,10 +58,7 @@ void fill_vacancy(Machine& m) {
   if (!place) return;
   const auto lacking = std::ranges::find(picture.shards, *place, &PlacedShard::shard);
   if (lacking->bereaved && m.now < f.place_since + may_come_back) return;
-  const auto primary = m.view.primary_of(*place);
-  if (!primary) return;
-  f.question = m.rng.next() >> 2;
-  m.send(*primary, MoveQuestion{*place, f.question});
+  ask_for_place(m);
 }
 
 void on_vacancy_consent(Machine& m, const NodeId& from, const MoveConsent& consent) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/machine.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -46,7 +47,7 @@ Picture picture_of(const Machine& m) {
     if (owners.contains(shard)) {
       picture.shards.push_back(std::move(known));
     } else if (members.size() == 1) {
-      picture.free.push_back(known.members.front());
+      if (!is_arbiter(m, members.front())) picture.free.push_back(known.members.front());
     } else {
       picture.without.push_back(std::move(known));
     }

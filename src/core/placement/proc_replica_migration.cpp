@@ -7,6 +7,7 @@
 
 #include "core/machine.hpp"
 #include "core/placement/picture.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -131,7 +132,8 @@ bool is_wanted(const Machine& m, const NodeId& node) {
   const auto& before = m.replica_move.coming;
   const bool another_comes =
       before.node != node && m.now < before.until && !failed(m, before.node) && !m.is_peer(before.node);
-  return !another_comes && m.log.slots().owns_any() && m.reachable_peers().size() < wanted(m);
+  const bool has_place = m.table.slotless ? may_keep_set(m, node) : m.reachable_peers().size() < wanted(m);
+  return !another_comes && m.log.slots().owns_any() && has_place;
 }
 
 }  // namespace

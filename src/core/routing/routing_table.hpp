@@ -102,6 +102,10 @@ struct RouteQuery {
 Decision decide(const RoutingTable& table, const RouteQuery& query, Instant now);
 // Whether `decide` says serve to everybody, whatever else holds.
 bool serves_as_ever(const RoutingTable& table, Slot slot, Instant now);
+// Of one data set, in which slot 0 stands for all.
+inline bool leads_set(const RoutingTable& table, Instant now) {
+  return table.served[0] && now < table.lease_until;
+}
 // The same for what may write but names no slot (FLUSHALL, a script without keys): serve, hold or
 // clusterdown. `flushes`: it may empty all slots.
 Decision decide_keyless_write(const RoutingTable& table, Instant now, bool flushes);

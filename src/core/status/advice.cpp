@@ -96,7 +96,8 @@ std::string why_at_risk(const Cluster& cluster, const Finding& finding) {
   }
 }
 
-std::string add_replica(const Shard& shard) {
+std::string add_replica(const Cluster& cluster, const Shard& shard) {
+  if (cluster.slotless) return "start another empty server with this configuration, which becomes a replica";
   const auto* primary = shard.primary();
   return "add a replica: valkey-cli --cluster add-node <host:port of an empty server> " + primary->address +
          " --cluster-replica --cluster-primary-id " + primary->id.hex();
@@ -191,13 +192,13 @@ bool is_replaced(const Cluster& cluster, const Node& node) {
 std::string remedy_of_lost_replicas(const Cluster& cluster, const Shard& shard) {
   auto lost = replicas(shard, false);
   std::erase_if(lost, [&](const Node* node) { return is_replaced(cluster, *node); });
-  return (lost.empty() ? "" : start_again(list(lost, " or ")) + ", or ") + add_replica(shard);
+  return (lost.empty() ? "" : start_again(list(lost, " or ")) + ", or ") + add_replica(cluster, shard);
 }
 
 std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   switch (finding.cause) {
-    case Cause::no_replica: return add_replica(shard);
+    case Cause::no_replica: return add_replica(cluster, shard);
     case Cause::replicas_failed: return remedy_of_lost_replicas(cluster, shard);
     case Cause::no_failover:
       return at(*replicas(shard, true).front(), "CONFIG SET cluster-replica-no-failover no");
@@ -208,6 +209,8 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
              "; else the log of the replica says what is wrong";
     case Cause::no_witness:
       if (others_are_there(cluster, shard)) return vote_moves;
+      if (cluster.slotless)
+        return "start a third server with this configuration, and swim.arbiter yes if it is only to vote";
       return "add an empty server, which then votes: valkey-cli --cluster add-node <host:port> " +
              contact(cluster).address;
     case Cause::silent: return "it is busy, cut off, or runs an older version of the module";
@@ -250,6 +253,12 @@ std::string remedy_of_none(const Cluster& cluster) {
 
 // Where their keys are; the others to the shard that has least.
 std::string remedy_of_unowned(const Cluster& cluster) {
+  if (cluster.slotless) {
+    if (cluster.set_waits.empty())
+      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing";
+    return cluster.set_waits +
+           ". To begin at once with the data of one server, say CLUSTER ADDSLOTSRANGE 0 16383 to it";
+  }
   if (cluster.learning) return "servers have just met, and tell each other who has which: look again in 10 s";
   auto left = cluster.unowned();
   if (left.all()) return remedy_of_none(cluster);
@@ -285,6 +294,7 @@ std::string slots_shown(const SlotSet& slots) {
 }
 
 std::string shard_name(const Cluster& cluster, const Shard& shard) {
+  if (cluster.slotless) return "the data set";
   return "shard " + std::to_string(&shard - cluster.shards.data() + 1) + " (slots " +
          slots_shown(shard.slots) + ")";
 }
@@ -298,7 +308,8 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
   }
   if (!verdict.findings.empty() && verdict.findings.front().cause == Cause::cut_off)
     return "DOWN: most servers do not answer the one that was asked. It may be the one that is cut off.";
-  if (cluster.unowned().all()) return "DOWN: no server has slots yet.";
+  if (cluster.unowned().all())
+    return cluster.slotless ? "DOWN: the set has not formed yet." : "DOWN: no server has slots yet.";
   const auto only_refused = [](const Finding& finding) {
     return finding.level != Level::down || finding.cause == Cause::writes_refused;
   };
@@ -306,6 +317,7 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
     return std::ranges::any_of(verdict.findings, has_no_room) ? "DOWN: new clients are refused."
                                                               : "DOWN: writes are refused.";
   }
+  if (cluster.slotless) return "DOWN: no primary serves.";
   return cluster.full_coverage
              ? "DOWN: slots are not served, and without them the others refuse clients, too "
                "(cluster-require-full-coverage)."
@@ -313,6 +325,7 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
 }
 
 std::string what(const Cluster& cluster, const Finding& finding) {
+  if (finding.cause == Cause::unowned && cluster.slotless) return "there is no primary yet";
   if (finding.cause == Cause::unowned) return "slots " + slots_shown(cluster.unowned()) + " belong to nobody";
   if (finding.cause == Cause::cut_off) {
     constexpr std::size_t named_max = 8;

@@ -54,7 +54,7 @@ struct Node {
   std::string name, machine, zone;
   contract::Health health = contract::Health::ok;
   std::uint16_t bus_port = 0;
-  bool no_failover = false;
+  bool no_failover = false, arbiter = false;
   bool deaf = false;           // no datagrams come to it
   std::optional<Facts> facts;  // absent: it did not answer
   bool failed() const { return health == contract::Health::fail; }
@@ -80,6 +80,8 @@ struct Cluster {
   bool asked = true;           // false: the client could not wait for the others' answers
   bool learning = false;       // servers have just met: who has which slots is still on its way
   std::size_t forms_with = 0;  // servers that have to meet before a cluster forms itself; 0: it does not
+  bool slotless = false;       // one data set, and
+  std::string set_waits;       // what that waits for before it forms
 
   const Node* find(const NodeId& id) const;
   SlotSet unowned() const;

@@ -5,6 +5,7 @@
 #include "core/formation/places.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/set/set.hpp"
 #include "core/status/verdict.hpp"
 
 namespace vswim::core::status {
@@ -123,6 +124,8 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
   cluster.full_coverage = m.settings.require_full_coverage;
   cluster.clear_bus = m.settings.clear_bus;
   cluster.asked = asked;
+  cluster.slotless = m.table.slotless;
+  cluster.set_waits = m.set.told;
   const auto known = m.view.members().size();
   cluster.learning = known > 1 && m.now < m.status.settled_at;
   if (m.settings.shards > 0) {
@@ -145,6 +148,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
     shard.has_primary = primary.has_value();
     for (const auto& member : members)
       shard.nodes.push_back(node_of(m, *m.view.member(member), health, facts));
+    for (auto& node : shard.nodes) node.arbiter = is_arbiter(m, node.id);
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });
     if (const auto* last = m.view.global().value(failover_key(id))) shard.failover = decode_event(*last);

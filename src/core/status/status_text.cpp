@@ -63,7 +63,7 @@ const Shard* find(const Cluster& cluster, const ShardId& id) {
 void add_nodes(std::string& text, const Shard& shard, std::size_t width) {
   for (const auto& node : shard.nodes) {
     text += "  " + node.address + std::string(width - std::min(width, node.address.size()), ' ');
-    text += &node == shard.primary() ? "  primary  " : "  replica  ";
+    text += node.arbiter ? "  arbiter  " : &node == shard.primary() ? "  primary  " : "  replica  ";
     text += state_of(shard, node);
     std::string more = node.name;
     if (!node.zone.empty()) more += (more.empty() ? "" : ", ") + node.zone;
@@ -130,7 +130,8 @@ std::string status_text(const Cluster& cluster) {
     if (shard.slots.any()) {
       add_shard(text, cluster, shard, width);
     } else {
-      if (!std::exchange(empty, true)) text += "\nwithout slots\n";
+      if (!std::exchange(empty, true))
+        text += cluster.slotless ? "\nwithout its data\n" : "\nwithout slots\n";
       add_nodes(text, shard, width);
     }
   }

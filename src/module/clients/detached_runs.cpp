@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "module/server_api/databases.hpp"
+
 namespace vswim::module {
 
 void DetachedRuns::arm(const std::shared_ptr<Run>& run, long long delay_ms) {
@@ -65,6 +67,7 @@ DetachedRuns::Reply DetachedRuns::perform(Ctx* timer, Run& run) {
     };
   }
   api_.SetContextUser(timer, user);
+  api_.SelectDb(timer, database_of(api_, run.client));
   run_as_.act_for(run.client, run.resp3);
   Reply reply = run.work(timer);
   run_as_.act_for_nobody();

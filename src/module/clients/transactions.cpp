@@ -151,7 +151,7 @@ void Transactions::queue(Ctx* ctx, ClientState& client, const Command* command,
     queue.runs_long |= command->script || command->name.starts_with("debug");
     const bool may_write = command->write || command->may_write;
     client.own_writes |= may_write;
-    queue.needs_ownership |= may_write;
+    queue.needs_ownership |= may_write || command->has_keys();
     queue.asks_first |= command->script || command->name == "config|set" ||
                         (command->deny_oom && queue.changes && !queue.deny_oom);
     queue.changes |= may_write;
@@ -162,7 +162,6 @@ void Transactions::queue(Ctx* ctx, ClientState& client, const Command* command,
     if (found.slot != ClientState::no_slot) {
       queue.several_slots |= found.cross || (queue.slot != ClientState::no_slot && queue.slot != found.slot);
       queue.slot = found.slot;
-      queue.needs_ownership = true;
     }
   }
   if (queue.bytes > ClientMemory::little && queue.bytes > memory_.of_a_query())

@@ -10,7 +10,7 @@ bool WaitingClients::wait(Ctx* ctx, Wait wait) {
   constexpr int cannot_wait = context_flag::script | context_flag::multi | context_flag::deny_blocking;
   ClientState* client = clients_.find(api_.GetClientId(ctx));
   if (!client || (api_.GetContextFlags(ctx) & cannot_wait) != 0) return false;
-  auto waiting = std::make_unique<Waiting>(Waiting{client->id, std::move(wait)});
+  auto waiting = std::make_unique<Waiting>(Waiting{client->id, std::move(wait), api_.GetSelectedDb(ctx)});
   String* key = api_.make(key_of(client->id));
   BlockedClient* blocked = api_.BlockClientOnKeysWithFlags(
       ctx, callbacks_.answer, waiting->wait.times_out ? callbacks_.time_out : nullptr, callbacks_.over, 0,
@@ -28,7 +28,9 @@ void WaitingClients::wake(std::uint64_t client) {
   if (found == waiting_.end() || std::exchange(found->second->woken, true)) return;
   ++due_;
   String* key = api_.make(key_of(client));
+  api_.SelectDb(ctx_, found->second->database);
   api_.SignalKeyAsReady(ctx_, key);
+  api_.SelectDb(ctx_, 0);
   api_.FreeString(nullptr, key);
   stir_();
 }

@@ -51,6 +51,7 @@ class WaitingClients {
   struct Waiting {
     std::uint64_t client = 0;
     Wait wait;
+    int database = 0;  // of its key
     bool woken = false;
   };
   static std::string key_of(std::uint64_t client);

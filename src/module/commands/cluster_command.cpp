@@ -1,5 +1,6 @@
 #include "module/commands/cluster_command.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/overloaded.hpp"
@@ -17,11 +18,33 @@ bool is_status_question(std::string_view name) {
   return equal_ignoring_case(name, "status") || equal_ignoring_case(name, "events");
 }
 
+bool tells_of_cluster(const Arguments& arguments) {
+  constexpr std::string_view of_operators[] = {"addslotsrange", "disable", "enable",   "events",  "failover",
+                                               "follow",        "forget",  "handover", "keyring", "meet",
+                                               "replicate",     "reset",   "status"};
+  return std::ranges::none_of(of_operators, [&](std::string_view name) { return arguments.has(1, name); });
+}
+
 namespace {
 
 constexpr int detaches = 0x00090000;  // CLUSTER REPLICATE NO ONE comes with 9.0
 
 bool is_no_one(const Arguments& a) { return a.count == 4 && a.has(2, "no") && a.has(3, "one"); }
+
+// Between one data set and a cluster.
+std::string refusal_for_keys(Host& host, const Arguments& a) {
+  if (host.routing().slotless) {
+    const std::string keys = a.has(1, "enable") ? host.other_databases() : "";
+    return keys.empty() ? ""
+                        : "ERR a cluster has database 0 only, and there are other keys: " + keys +
+                              ". MOVE or delete them first";
+  }
+  const bool counts = a.has(1, "countkeysinslot") || a.has(1, "getkeysinslot") || a.has(1, "slot-stats") ||
+                      a.has(1, "setslot");
+  return counts && host.keyspace().counters.guessed().any()
+             ? "TRYAGAIN the keys of each slot are still being counted"
+             : "";
+}
 
 }  // namespace
 
@@ -51,6 +74,8 @@ void answer_cluster(Host& host, Ctx* ctx, const std::vector<String*>& words, boo
   const Arguments arguments{host.api(), nullptr, static_cast<int>(list.size()), list.data()};
   if (arguments.has(1, "replicate") && arguments.count > 3 && !is_no_one(arguments))
     return void(host.api().ReplyWithError(ctx, core::subcommand_syntax_error(std::string(name)).c_str()));
+  if (const std::string refusal = refusal_for_keys(host, arguments); !refusal.empty())
+    return void(host.api().ReplyWithError(ctx, refusal.c_str()));
   host.bring_up_to_date(name);
   host.cluster_commands().run(ctx, host.run_as().client_of(ctx), words);
 }

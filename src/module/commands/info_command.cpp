@@ -5,6 +5,7 @@
 #include <string>
 
 #include "module/commands/rewriting.hpp"
+#include "module/commands/set_commands.hpp"
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {
@@ -15,11 +16,14 @@ void InfoCommand::answer(Ctx* ctx, const std::vector<String*>& words) {
     return void(reply.get() ? api_.ReplyWithCallReply(ctx, reply.get())
                             : api_.ReplyWithError(ctx, "ERR INFO failed"));
   }
+  const bool slotless = filter_.table.slotless;
   const bool slots_wait =
       std::ranges::find(filter_.table.mode, core::SlotMode::fenced) != std::ranges::end(filter_.table.mode);
-  std::string text = filter_.statistics.rewrite(rewrite_info(reply.text(), slots_wait));
+  std::string text = filter_.statistics.rewrite(
+      slotless ? rewrite_info_of_set(reply.text(), role_instead(filter_), filter_.table.hands_over)
+               : rewrite_info(reply.text(), slots_wait));
   constexpr std::string_view cluster_info = "# Cluster Info\r\n";  // since 9.1; empty outside of cluster mode
-  if (const auto at = text.find(cluster_info); at != text.npos)
+  if (const auto at = text.find(cluster_info); at != text.npos && !slotless)
     text.insert(at + cluster_info.size(), cluster_info_());
   constexpr std::string_view evicted = "\r\nevicted_clients:";
   if (const auto at = text.find(evicted); at != text.npos && filter_.counters.evicted > 0) {
@@ -42,7 +46,11 @@ void InfoCommand::add_section(InfoCtx* info, bool crash_report) const {
   const Duration left = table.lease_until - runtime::instant_now();
   const auto& fence = filter_.fence.counters();
   const auto& routed = filter_.router.counters();
-  text("role", table.primary_here ? "primary" : table.replica_here ? "replica" : "none");
+  text("slots", table.slotless ? "no" : "yes");
+  text("role", filter_.situation.arbiter ? "arbiter"
+               : table.primary_here      ? "primary"
+               : table.replica_here      ? "replica"
+                                         : "none");
   number("lease_left_ms", left.ns > 0 ? static_cast<std::uint64_t>(left.ms()) : 0);
   number("lease_lapses", table.lapses);
   number("fences", fence.fences);
@@ -63,6 +71,7 @@ void InfoCommand::add_section(InfoCtx* info, bool crash_report) const {
   number("confirmations_refused", confirmations_.refused);
   number("confirmation_us", confirmations_.usual_us);
   if (crash_report || !node_) return;
+  text("node_id", node_->node_id().hex());
   for (const auto& [name, value] : node_->info()) text(name.c_str(), value);
 }
 

@@ -9,12 +9,8 @@ namespace vswim::module {
 namespace {
 
 void replace_field(std::string& text, std::string_view from, std::string_view to) {
-  for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at + to.size())) {
-    if (at == 0 || text[at - 1] == '\n') {
-      text.replace(at, from.size(), to);
-    } else {
-      at += from.size() - to.size() + 1;  // not at the start of a line: look behind it
-    }
+  for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at + 1)) {
+    if (at == 0 || text[at - 1] == '\n') text.replace(at, from.size(), to);
   }
 }
 
@@ -49,6 +45,15 @@ std::string rewrite_info(std::string_view text, bool slots_wait) {
     replace_field(result, "paused_reason:none\r\n", "paused_reason:slot_migration_in_progress\r\n");
     replace_field(result, "paused_actions:none\r\n", "paused_actions:write\r\n");
   }
+  return result;
+}
+
+std::string rewrite_info_of_set(std::string_view text, std::string_view role, bool hands_over) {
+  std::string result(text);
+  if (!role.empty()) replace_field(result, "role:master\r\n", "role:" + std::string(role) + "\r\n");
+  if (hands_over)
+    replace_field(result, "master_failover_state:no-failover\r\n",
+                  "master_failover_state:waiting-for-sync\r\n");
   return result;
 }
 

@@ -82,13 +82,17 @@ bool before_exec(Filter& filter, const Call& call) {
     if (needed_ownership) filter.fence.served(table);
     return true;
   }
+  abort_exec(filter, call, now);
+  return true;
+}
+
+void abort_exec(Filter& filter, const Call& call, Instant now) {
   ++filter.counters.aborted;
-  filter.fence.late_command(table, now, client.id);
+  filter.fence.late_command(filter.table, now, call.client.id);
   // Wrong arity: the server aborts the transaction. 9.0.0 and 9.0.1 look at it again only for another name.
   const Api& api = filter.api;
   api.CommandFilterArgInsert(call.arguments.filter, call.arguments.count, api.make("x"));
   api.CommandFilterArgReplace(call.arguments.filter, 0, api.make(std::string(call.arguments[0])));
-  return true;
 }
 
 // ---- this module's ----
@@ -126,7 +130,10 @@ bool may_free_who_asks(const Filter& filter, const Command& command) {
 std::string refusal_to_queue(Filter& filter, const Call& call) {
   const Command& command = call.command;
   if (command.no_multi) return no_multi_text(filter.api, command);
-  if (belongs_to_connection(command.name) || may_free_who_asks(filter, command)) {
+  const bool selects = command.special == Special::select && filter.table.slotless;
+  if (belongs_to_connection(command.name) || selects || may_free_who_asks(filter, command)) {
+    if (filter.table.slotless && !filter.confirms(call.client))
+      filter.hang_up(call.client);  // but for a hand-over it would run
     std::string name = command.name;
     std::replace(name.begin(), name.end(), '|', ' ');
     return "ERR '" + name + "' concerns the connection and is not run inside of a transaction";

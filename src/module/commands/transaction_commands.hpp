@@ -9,6 +9,7 @@ namespace vswim::module {
 
 bool before_multi(Filter& filter, const Call& call);
 bool before_exec(Filter& filter, const Call& call);
+void abort_exec(Filter& filter, const Call& call, Instant now);
 bool before_discard(Filter& filter, const Call& call);
 bool before_watch(Filter& filter, const Call& call);
 bool before_unwatch(Filter& filter, const Call& call);

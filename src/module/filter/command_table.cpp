@@ -39,6 +39,8 @@ void classify(Command& command) {
     if (!command.name.ends_with("_ro")) command.checks |= Checks::may_replicate;
   }
   if (command.name == "cluster|setslot") command.checks |= Checks::may_replicate;  // CLIENT PAUSE puts it off
+  command.subscribes =
+      command.pubsub && command.name.ends_with("subscribe") && !command.name.ends_with("unsubscribe");
   command.names_no_key = command.name == scan_name;
   // Consumer groups: XACK and its relatives.
   command.silent |= command.write && command.name.starts_with('x') && command.name != "xadd";

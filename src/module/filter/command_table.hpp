@@ -52,8 +52,9 @@ enum class Special : std::uint8_t {
   module_load,
   wait,
   latency,
+  role,
 };
-constexpr std::size_t special_kinds = static_cast<std::size_t>(Special::latency) + 1;
+constexpr std::size_t special_kinds = static_cast<std::size_t>(Special::role) + 1;
 
 // What the server asks before it runs a command, as bits: the command's flags. Of orders (orders.hpp) there are two more:
 // MONITOR and the slow log do not show them, and a client that has not authenticated is asked to.
@@ -81,7 +82,7 @@ struct Command {
   bool may_write = false;  // COMMAND does not flag it as write, yet it may (scripts, publish, PFCOUNT)
   bool script = false;     // runs commands of its own
   bool container = false;  // look up "name|subcommand" instead
-  bool pubsub = false;
+  bool pubsub = false, subscribes = false;
   bool blocking = false;  // may wait for its keys
   bool noscript = false;
   bool deny_oom = false;
@@ -99,6 +100,7 @@ struct Command {
   bool takes(int count) const { return arity < 0 ? count >= -arity : arity == 0 || count == arity; }
   bool may_flush() const { return special == Special::flush || script; }
   bool has_keys() const { return first > 0 || !specs.empty() || ask_server; }
+  bool needs_data() const { return write || may_write || (has_keys() && !pubsub); }
 };
 
 constexpr std::string_view scan_name = "clusterscan";  // on releases that do not have it, this module's

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "module/server_api/client_list.hpp"
+#include "module/filter/command_table.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {
@@ -31,10 +31,26 @@ void Fence::close_clients(Whom whom, std::uint64_t except) {
     const ClientState* known = clients_.find(client.id);
     const bool waits = client.blocked && !(known && known->waits_harmlessly());
     const bool closes = whom == Whom::waiting ? waits : waits || client.pending_output || client.replica;
-    if (!closes) continue;
-    // What the server closes later, or after the reply, may still be written to.
-    if (client.fd >= 0 && shutdown(client.fd, SHUT_RDWR) == 0) ++counters_.sockets_shut;
-    if (api_.DeauthenticateAndCloseClient(ctx_, client.id) == api_ok) ++counters_.clients_closed;
+    if (closes) close(client);
+  }
+}
+
+// What the server closes later, or after the reply, may still be written to.
+void Fence::close(const ListedClient& client) {
+  if (client.fd >= 0 && shutdown(client.fd, SHUT_RDWR) == 0) ++counters_.sockets_shut;
+  if (api_.DeauthenticateAndCloseClient(ctx_, client.id) == api_ok) ++counters_.clients_closed;
+}
+
+void Fence::close_all(const std::function<bool(const ClientState&, const ListedClient&)>& which) {
+  const Reply reply(api_, api_.Call(ctx_, "CLIENT", "c", "LIST"));
+  if (reply.failed()) return;
+  for (const ListedClient& client : parse_client_list(reply.text())) {
+    const ClientState* known = clients_.find(client.id);
+    if (!known || client.replica) continue;
+    const Command* awaited = known->waits_for_us ? known->replaced : nullptr;
+    const bool operates =
+        awaited && (awaited->special == Special::shutdown || awaited->name.starts_with("cluster"));
+    if (!operates && which(*known, client)) close(client);
   }
 }
 

@@ -5,10 +5,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 
 #include "core/routing/fence_window.hpp"
 #include "module/clients/client_table.hpp"
 #include "module/server_api/api.hpp"
+#include "module/server_api/client_list.hpp"
 #include "module/server_api/log.hpp"
 
 namespace vswim::module {
@@ -34,6 +36,8 @@ class Fence {
     plain_ = true;
     if (late_) look_behind(table);
   }
+  // In the next turn, without coming by the filter.
+  void may_run(const core::RoutingTable& table) { window_.served(table); }
   // With io-threads replies leave as soon as a command is over, not when the loop sleeps.
   void replies_leave_at_once(bool at_once) { at_once_ = at_once; }
   // Then the deadline is read once more when what runs now is over, before the server writes its reply.
@@ -49,6 +53,9 @@ class Fence {
   bool window_open() const { return window_.open(); }
   // The lease is gone: whose command waits in the server, and is not judged anew, would run past every check.
   void cut_off();
+  // Without another word: one client, or those of the users that `which` chooses. Who waits for CLUSTER or SHUTDOWN stays.
+  void close(const ListedClient& client);
+  void close_all(const std::function<bool(const ClientState&, const ListedClient&)>& which);
   const Counters& counters() const { return counters_; }
 
  private:

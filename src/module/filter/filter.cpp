@@ -43,22 +43,13 @@ Filter::Filter(const Api& server, Ctx* context, const CommandTable& commands, Cl
       clients_(clients) {}
 
 // Nearly all commands end at passes_at_once().
-void Filter::on_command(FilterCtx* filter) {
+void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   const Arguments arguments{api, filter, api.CommandFilterArgsCount(filter)};
   if (arguments.count < 1) return;
   const std::uint64_t id = api.CommandFilterGetClientId(filter);
   ClientState* client = clients_.find(id);
   const Command* command = commands_.find(arguments[0]);
-  if (!command && OrderNames::is_internal(arguments[0])) {
-    const std::string question(OrderNames::behind_prefix(arguments[0]));
-    // A script's command has room for one word more, which is the order's: there it is CLUSTER STATUS.
-    if (client) drop_order_word(*client);
-    const bool known = is_status_question(question) || equal_ignoring_case(question, "follow");
-    if (!client || !known) return replacement.disown(arguments, client);
-    api.CommandFilterArgInsert(filter, 1, api.make(question));
-    api.CommandFilterArgReplace(filter, 0, api.make(api.names.of("cluster")));
-    return on_command(filter);
-  }
+  if (!command && OrderNames::is_internal(arguments[0])) return on_own_name(arguments, client);
   if (!client) return on_nobodys_command(id, command, arguments);
   if (situation.counting_usage && calls_ == 0) hooks.before(id);
 
@@ -76,7 +67,9 @@ void Filter::on_command(FilterCtx* filter) {
     client->aborted |= left_over == Order::queue;
     return in_own_transaction(*this, call);
   }
-  if (!command || passes_at_once(call)) return;
+  if (!command) return;
+  if (table.slotless && !by_own_name) return in_set(call);
+  if (passes_at_once(call)) return;
   if (client->in_transaction && !in_server_transaction(api, *client))
     client->end_transaction();  // it refused MULTI
   if (is_treated(call)) return;
@@ -84,6 +77,19 @@ void Filter::on_command(FilterCtx* filter) {
   if (!part) return;  // the server will say that there is no such subcommand
   const Call whole{arguments, *part, *client, call.asking};
   part->has_keys() ? on_keys(whole) : on_keyless(whole);
+}
+
+// SWIM.STATUS is CLUSTER STATUS, and SWIM.CLUSTER is CLUSTER also where clients are to see none. A script's command has room
+// for one word more, which is the order's: there these names are unknown.
+void Filter::on_own_name(const Arguments& arguments, ClientState* client) {
+  const std::string name(OrderNames::behind_prefix(arguments[0]));
+  if (client) drop_order_word(*client);
+  const bool subcommand = is_status_question(name) || equal_ignoring_case(name, "follow");
+  if (!client || !(subcommand || equal_ignoring_case(name, "cluster")))
+    return replacement.disown(arguments, client);
+  if (subcommand) api.CommandFilterArgInsert(arguments.filter, 1, api.make(name));
+  api.CommandFilterArgReplace(arguments.filter, 0, api.make(api.names.of("cluster")));
+  look_at(arguments.filter, true);
 }
 
 void Filter::drop_order_word(ClientState& client) const {
@@ -164,7 +170,7 @@ bool Filter::passes_at_once(const Call& call) {
 bool Filter::is_treated(const Call& call) {
   const Command& command = call.command;
   if (command.special == Special::none) return false;
-  const SpecialCommand& special = special_command(command.special);
+  const SpecialCommand& special = special_command(command.special, table.slotless);
   if (special.refused && !command.has_keys()) {
     const std::string text = router.refusal_of(command, call.arguments);
     if (!text.empty()) return replacement.fail(call, text), true;
@@ -361,7 +367,7 @@ void Filter::note_subscription(const Call& call) {
   const std::uint64_t client = call.client.id;
   const Arguments& arguments = call.arguments;
   const std::string_view name = call.command.name;
-  if (name.ends_with("subscribe") && !name.ends_with("unsubscribe")) call.client.may_be_subscribed = true;
+  if (call.command.subscribes) call.client.may_be_subscribed = true;
   if (!call.command.noscript || foresee(call) == Access::Verdict::refused) return;
   if (name == "ssubscribe") {
     for (int i = 1; i < arguments.count; ++i) subscribers.subscribed(client, arguments[i]);

@@ -12,6 +12,7 @@
 
 #include "module/clients/client_table.hpp"
 #include "module/clients/shard_subscribers.hpp"
+#include "module/clients/step_down.hpp"
 #include "module/filter/access.hpp"
 #include "module/filter/call.hpp"
 #include "module/filter/command_statistics.hpp"
@@ -48,7 +49,7 @@ class Filter {
          const core::RoutingTable& table, const Situation& situation, Fence& fence, Access& access,
          const OrderNames& names, Hooks hooks);
 
-  void on_command(FilterCtx* filter);
+  void on_command(FilterCtx* filter) { look_at(filter, false); }
   // While this module's Call runs, its commands come from here: the call itself passes, a script's inner
   // commands and other clients' (the server serves some while a script is slow) are judged as ever.
   void on_command_during_call(FilterCtx* filter);
@@ -92,6 +93,8 @@ class Filter {
   // Whether the server will run what concerns the connection itself. Asked before that is noted of a client; what else
   // the server has against commands it has not against these.
   Access::Verdict foresee(const Call& call);
+  // In a set, where it can neither run nor wait: its library sends it again.
+  void hang_up(const ClientState& client) { fence.close(list_client(api, ctx, client.id)); }
   void end_own_transaction(ClientState& client) {
     client.end_own_transaction();
     hooks.forget_transaction(client.id);
@@ -120,11 +123,20 @@ class Filter {
   InnerCommands inner;
   OptInTracking tracking;
   ShardSubscribers subscribers;
+  StepDown step_down{api, ctx, table, fence};
   Counters counters;
   std::set<std::uint64_t> put_off;  // clients whose command CLIENT PAUSE may still hold in the server
   bool ends_by_force = false;       // SHUTDOWN with FORCE
 
  private:
+  void look_at(FilterCtx* filter, bool by_own_name);
+  void on_own_name(const Arguments& arguments, ClientState* client);
+  // ---- filter_in_set.cpp ----
+  void in_set(const Call& call);
+  void on_data_in_set(const Call& call);
+  void stop_in_set(const Call& call, const Verdict& verdict);
+  void let_into_set(const Call& call, Instant now);
+
   void drop_order_word(ClientState& client) const;
   void on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments);
   bool is_stream(std::uint64_t id);

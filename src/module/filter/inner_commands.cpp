@@ -40,12 +40,26 @@ std::string InnerCommands::error_text(const Command& command, core::Slot slot) c
   return shortened ? foreign_key : "ERR Script attempted to access a non local key in a cluster node";
 }
 
+// Nobody writes where this server is no primary. A replica's scripts hear that from the server.
+void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
+  std::string error;
+  if (command.special != Special::none && !(command.noscript && user_script_runs()))
+    error = router_.refusal_of(command, arguments);
+  if (command.write &&
+      (situation_.native_replica
+           ? !user_script_runs() || (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0
+           : let_through_ == Instant{} && !core::leads_set(table_, runtime::instant_now())))
+    error = router_.refusal_in_set(true).text;
+  if (!error.empty() && user_may(arguments)) replacement_.say(arguments, error);
+}
+
 // The server lets another module call what its user may not. The lease is judged as of the outermost command's
 // start: refusing the second half would leave it half done, and what runs late is fenced before it leaves this
 // process.
 void InnerCommands::on_command(const Command& command, const Arguments& arguments) {
   const Command* actual = &command;
   if (command.container && arguments.count > 1) actual = commands_.find(arguments[0], arguments[1]);
+  if (table_.slotless) return in_set(actual ? *actual : command, arguments);
   const bool ours = router_.is_answered_here(command, arguments);
   if (!actual && !ours) return;
   // What scripts may not do, or not this user's, the server refuses.

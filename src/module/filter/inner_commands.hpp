@@ -55,6 +55,7 @@ class InnerCommands {
   }
 
  private:
+  void in_set(const Command& command, const Arguments& arguments);
   bool user_may(const Arguments& arguments);
   std::string error_text(const Command& command, core::Slot slot) const;
 

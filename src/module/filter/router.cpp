@@ -42,7 +42,7 @@ void Router::visit_keys_by_server(const Arguments& arguments, Visit visit) {
 
 Router::KeySlots Router::slots_of(const Command& command, const Arguments& arguments) {
   KeySlots found;
-  if (!command.has_keys()) return found;
+  if (!command.has_keys() || table_.slotless) return found;
   const auto add = [&](int i) {
     const std::int32_t slot = core::key_slot(arguments[i]);
     if (found.slot == ClientState::no_slot) found.slot = slot;
@@ -147,6 +147,8 @@ bool Router::leaves_database(const Command& command, const Arguments& arguments)
 
 bool Router::holds(const Call& call) {
   const Instant now = runtime::instant_now();
+  if (table_.slotless)
+    return decide_in_set(call.command.write || call.command.may_write, now) == Decision::hold;
   const KeySlots keys = slots_of(call.command, call.arguments);
   if (keys.cross) return false;
   if (keys.slot == ClientState::no_slot)
@@ -157,8 +159,47 @@ bool Router::holds(const Call& call) {
          Decision::hold;
 }
 
+Decision Router::decide_in_set(bool write, Instant now) const {
+  if (table_.arriving || table_.settling[0]) return Decision::hold;
+  if (situation_.native_replica) return Decision::serve;
+  if (!core::leads_set(table_, now)) return Decision::clusterdown;
+  return write && table_.writes_held ? Decision::hold : Decision::serve;
+}
+
+// By these two codes libraries know that they have to look for the primary.
+Verdict Router::refusal_in_set(bool write) {
+  ++counters_.clusterdown;
+  if (write && situation_.native_replica)
+    return {Decision::clusterdown, "READONLY You can't write against a read only replica."};
+  const char* why = situation_.arbiter
+                        ? "This server is an arbiter, and has no data"
+                        : "This server is not the primary now: SWIM.STATUS tells who is, or why nobody is";
+  return {Decision::clusterdown, std::string(write ? "READONLY " : "MASTERDOWN ") + why};
+}
+
+Verdict Router::judge_in_set(const Call& call, Instant now) {
+  const Command& command = call.command;
+  if (!command.needs_data()) return {};
+  const bool write = command.write || command.may_write;
+  const Decision decision = decide_in_set(write, now);
+  if (decision == Decision::hold) return {decision, held_text};
+  if (situation_.native_replica) {
+    // With replica-read-only no a former primary would go on acknowledging writes.
+    const bool unguarded = command.write && (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0;
+    return unguarded || call.client.confirms == ClientState::Confirms::yes ? refusal_in_set(write)
+                                                                           : Verdict{};
+  }
+  // A server with keys of its own is emptied before it joins.
+  const bool empties =
+      command.special == Special::flush && core::decide_keyless_write(table_, now, true) == Decision::serve;
+  if (decision == Decision::serve || empties) return {};
+  fence_.late_command(table_, now, call.client.id);
+  return refusal_in_set(write);
+}
+
 Verdict Router::judge(const Call& call) {
   const Instant now = runtime::instant_now();
+  if (table_.slotless) return judge_in_set(call, now);
   const KeySlots keys = slots_of(call.command, call.arguments);
   return keys.slot == ClientState::no_slot ? judge_keyless(call, now) : judge_keys(call, keys, now);
 }
@@ -228,6 +269,7 @@ Verdict Router::judge_together(core::Slot slot, const std::vector<WholeCommand>&
 }
 
 Verdict Router::judge_waiting(const ClientState& client) {
+  if (table_.slotless) return {};  // until this server steps down
   core::RouteQuery query;
   query.slot = static_cast<core::Slot>(client.waiting_slot);
   query.write = client.waiting_writes;
@@ -268,9 +310,9 @@ std::string Router::text_of(const core::RouteQuery& query, Decision decision, In
 std::string Router::refusal_of(const Command& command, const Arguments& arguments) {
   std::string text;
   if (command.script) {
-    if (traits_of(command, arguments).no_cluster)
+    if (!table_.slotless && traits_of(command, arguments).no_cluster)
       text = "ERR Can not run script on cluster, 'no-cluster' flag is set.";
-  } else if (const auto refused = special_command(command.special).refused) {
+  } else if (const auto refused = special_command(command.special, table_.slotless).refused) {
     text = refused(api_.GetServerVersion(), arguments.words());
   }
   if (!text.empty()) ++counters_.refused;
@@ -278,7 +320,7 @@ std::string Router::refusal_of(const Command& command, const Arguments& argument
 }
 
 bool Router::is_answered_here(const Command& command, const Arguments& arguments) {
-  const auto ours = special_command(command.special).ours;
+  const auto ours = special_command(command.special, table_.slotless).ours;
   return ours && ours(table_, arguments);
 }
 

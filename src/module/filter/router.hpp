@@ -18,7 +18,7 @@ namespace vswim::module {
 
 struct Situation {              // kept up to date by the host
   bool native_replica = false;  // the server replicates from somebody
-  bool loading = false;
+  bool loading = false, arbiter = false;
   bool allow_reads_when_down = false;
   bool allow_pubsubshard_when_down = true;
   bool counting_usage = false;  // of slots: somebody looks at a client before each of its commands
@@ -62,6 +62,9 @@ class Router {
   Verdict judge(const Call& call);
   Verdict judge_keys(const Call& call, KeySlots keys, Instant now);
   Verdict judge_keyless(const Call& call, Instant now);
+  // Where clients know nothing of slots. What a replica has against a command it says itself.
+  core::Decision decide_in_set(bool write, Instant now) const;
+  Verdict refusal_in_set(bool write);
   // Whether it has to wait, as of now (Decision::hold).
   bool holds(const Call& call);
   // Of a client that waits in the server, for keys of its waiting_slot: an error, or it may wait on.
@@ -99,6 +102,7 @@ class Router {
   const Counters& counters() const { return counters_; }
 
  private:
+  Verdict judge_in_set(const Call& call, Instant now);
   core::RouteQuery query_on(const Call& call, core::Slot slot);
   template <class Visit>
   void visit_keys_by_server(const Arguments& arguments, Visit visit);

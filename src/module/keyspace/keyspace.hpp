@@ -19,6 +19,7 @@ struct Keyspace {
 
   void added(std::string_view key, int database) {
     has_foreign_database |= database != 0;
+    if (database != 0) return;
     const core::Slot slot = core::key_slot(key);
     counters.added(slot);
     if (index.tracks(slot)) index.added(slot, key);
@@ -34,6 +35,7 @@ struct Keyspace {
   void changed(const Api& api, Ctx* ctx, String* name) {
     const std::uint64_t keys = api.DbSize(ctx);
     if (keys >= counters.all() && !exports.active()) return;
+    if (api.GetSelectedDb(ctx) != 0) return;  // the last writes of a set, on their way to a replica
     const std::string_view key = api.text(name);
     const core::Slot slot = core::key_slot(key);
     if (exports.active()) exports.changed(slot, key);
@@ -47,6 +49,15 @@ struct Keyspace {
   void emptied() {
     counters.clear();
     index.clear();
+  }
+  // The index knows how many keys a slot has that nobody has counted; it is asked for the next of them.
+  void count_by_index() {
+    const auto& guessed = counters.guessed();
+    for (std::size_t next = guessed._Find_first(); next < core::slot_count; next = guessed._Find_next(next)) {
+      const auto slot = static_cast<core::Slot>(next);
+      if (!index.ready(slot)) return index.want(slot);
+      counters.know(slot, index.known(slot));
+    }
   }
   const core::SlotKeyCounts& counts() const { return counters.counts(); }
 

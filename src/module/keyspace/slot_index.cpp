@@ -120,6 +120,12 @@ void SlotIndex::clear() {
 
 void SlotIndex::drop_if_idle(Instant now) {
   if (working() || tracked_.none() || now - used_at_ < kept_for) return;
+  drop();
+}
+
+void SlotIndex::drop() {
+  scan_.stop();
+  wanted_.clear();
   tracked_.reset();
   built_.reset();
   scans_.clear();

@@ -62,6 +62,7 @@ class SlotIndex {
   void added(core::Slot slot, std::string_view key);
   void removed(core::Slot slot, std::string_view key);
   void clear();  // the data set is empty, or another one
+  void drop();
   void drop_if_idle(Instant now);
 
  private:

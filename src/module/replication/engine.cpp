@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "module/commands/rewriting.hpp"
+#include "module/server_api/databases.hpp"
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {
@@ -51,6 +52,13 @@ ReplicationInfo Engine::read_replication() const {
   return result;
 }
 
+std::uint64_t Engine::keys() const {
+  if (!has_databases) return api_.DbSize(ctx_);
+  std::uint64_t all = 0;
+  each_database(api_, ctx_, [&](int, std::uint64_t some) { all += some; });
+  return all;
+}
+
 bool Engine::replicate(const std::string& host, const std::string& port) {
   names_.clear();
   const Reply reply(api_, api_.Call(ctx_, "REPLICAOF", "cc", host.c_str(), port.c_str()));
@@ -77,7 +85,7 @@ void Engine::follow(const core::Follow& target) {
   if (!replica_ || !attached_) synced_ = target.has_all && (!replica_ || synced_);
   // It is still at the offset of whom it followed when it was emptied, in this life or before it saved that: a partial
   // resync would leave it empty.
-  emptied_ = emptied_ || (replica_ && !attached_ && api_.DbSize(ctx_) == 0);
+  emptied_ = emptied_ || (replica_ && !attached_ && keys() == 0);
   attached_ = true;
   if (std::exchange(emptied_, false)) replicate("NO", "ONE");
   if (replicate(target.host, std::to_string(target.port))) replica_ = true;
@@ -187,7 +195,7 @@ core::EngineReport Engine::report() {
   if (names_.size() > 1) report.former_names.assign(names_.begin(), names_.end() - 1);
   report.completed_sync = synced_ || !(info.is_replica || attached_);
   report.down_since_ms = info.down_since_ms;
-  report.keys = api_.DbSize(ctx_);
+  report.keys = keys();
   report.loaded_offset = loaded_offset_;
   report.loaded_of = loaded_of_;
   report.replicas = info.replicas_online;

@@ -60,6 +60,8 @@ class Engine {
   void loaded_from_disk() { loaded_ = Loaded::just_now; }
   void remember_histories(const std::string& path) { histories_.open(path); }
   void know(const core::KnowHistory& known);
+  bool has_databases = false;  // above 0
+  std::uint64_t keys() const;
 
  private:
   bool replicate(const std::string& host, const std::string& port);

@@ -37,7 +37,8 @@ struct ServerEvent {
 namespace event {
 constexpr ServerEvent role_changed{0, 1}, saving{1, 1}, flush_db{2, 1}, loading{3, 1}, client_change{4, 1},
     shutdown{5, 1}, replica_change{6, 1}, primary_link_change{7, 1}, cron_loop{8, 1}, module_change{9, 1},
-    event_loop{15, 1}, config{16, 1}, key{17, 1}, command_succeeded{20, 1}, command_failed{21, 1};
+    swap_db{11, 1}, event_loop{15, 1}, config{16, 1}, key{17, 1}, command_succeeded{20, 1},
+    command_failed{21, 1};
 constexpr std::uint64_t loading_rdb_start = 0, loading_aof_start = 1, loading_replica_start = 2,
                         loading_ended = 3, loading_failed = 4;
 constexpr std::uint64_t saving_dump_here = 2, saving_ended = 3;  // by the server itself, no child
@@ -84,8 +85,9 @@ struct KeyInfo {
 };
 
 namespace context_flag {
-constexpr int script = 1 << 0, multi = 1 << 1, primary = 1 << 2, replica = 1 << 3, cluster = 1 << 5,
-              loading = 1 << 13, deny_blocking = 1 << 21, resp3 = 1 << 22, server_startup = 1 << 24;
+constexpr int script = 1 << 0, multi = 1 << 1, primary = 1 << 2, replica = 1 << 3, read_only = 1 << 4,
+              cluster = 1 << 5, loading = 1 << 13, deny_blocking = 1 << 21, resp3 = 1 << 22,
+              server_startup = 1 << 24;
 }
 namespace notify {
 constexpr int generic = 1 << 2, string = 1 << 3, list = 1 << 4, set = 1 << 5, hash = 1 << 6, zset = 1 << 7,
@@ -158,6 +160,7 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(int, AvoidReplicaTraffic, ())                                                                            \
   X(void, ResetDataset, (int, int))                                                                          \
   X(int, GetSelectedDb, (Ctx*))                                                                              \
+  X(int, SelectDb, (Ctx*, int))                                                                              \
   X(unsigned long long, DbSize, (Ctx*))                                                                      \
   X(unsigned long long, GetClientId, (Ctx*))                                                                 \
   X(int, GetClientInfoById, (void*, std::uint64_t))                                                          \

@@ -22,7 +22,7 @@ struct ListedClient {
   bool primary = false;  // the link to the server we replicate from
   bool subscribed = false;
   bool keeps_memory = false;  // CLIENT NO-EVICT
-  int protocol = 0;
+  int protocol = 0, database = 0;
   int shard_channels = 0;  // it is subscribed to
 
   bool reads_messages_only() const { return subscribed && protocol == 2; }

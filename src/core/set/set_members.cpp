@@ -1,0 +1,82 @@
+// Which servers have a set's data: the one that it begins with, and those that may copy it.
+#include <algorithm>
+
+#include "core/machine.hpp"
+#include "core/set/set.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+void tell_once(Machine& m, NoteLevel level, const std::string& text) {
+  if (m.set.told != text) m.note(level, text);
+  m.set.told = text;
+}
+
+}  // namespace
+
+bool is_arbiter(const Machine& m, const NodeId& node) {
+  const auto* info = m.view.info(node);
+  return info != nullptr && info->arbiter;
+}
+
+bool may_keep_set(const Machine& m, const NodeId& node) {
+  const auto* info = m.view.info(node);
+  return info != nullptr && info->slotless && !info->arbiter;
+}
+
+// A release that knows no sets would hide all databases but one as their primary. A user may have made it a member: it votes.
+bool gets_no_data(const Machine& m, const ServerAddress& asker) {
+  return m.table.slotless && std::ranges::any_of(members_at(m, asker, true), [&](const NodeId& node) {
+           const auto* info = m.view.info(node);
+           return info != nullptr && !info->takes_wishes &&
+                  m.view.member(node)->health != contract::Health::fail;
+         });
+}
+
+bool set_forms_itself(const Machine& m) {
+  return m.table.slotless && (m.settings.follow.empty() || m.outside.over);
+}
+
+std::optional<bool> brings_keys(const Machine& m) {
+  if (!set_forms_itself(m) || !m.engine.known || m.engine.report.loading || cluster_has_slots(m))
+    return std::nullopt;
+  return m.engine.report.keys > 0;
+}
+
+// A majority keeps a second set from forming. All are waited for, since the last one may be the one that has the data.
+std::vector<PlacedServer> founders_of_set(Machine& m, std::vector<PlacedServer> servers) {
+  const auto waits = [&](const std::string& why) {
+    tell_once(m, NoteLevel::notice, "the set forms when " + why);
+    return std::vector<PlacedServer>{};
+  };
+  if (servers.size() < m.settings.seeds)
+    return waits("all " + std::to_string(m.settings.seeds) +
+                 " servers of swim.seeds see each other, and this one sees " +
+                 std::to_string(servers.size() - 1) + " of the others");
+  if (servers.size() < 2)
+    return waits("a second server is there: name both in swim.seeds, or CLUSTER MEET it");
+  std::vector<PlacedServer> empty, with_keys;
+  for (auto& server : servers) {
+    const auto* info = m.view.info(server.id);
+    if (info != nullptr && !may_keep_set(m, server.id)) continue;
+    if (info == nullptr || !info->brings_keys)
+      return waits(m.name_of(server.id) + " has told whether it has keys");
+    (*info->brings_keys ? with_keys : empty).push_back(std::move(server));
+  }
+  if (with_keys.size() > 1)
+    return waits("only one server has keys, and both " + m.name_of(with_keys[0].id) + " and " +
+                 m.name_of(with_keys[1].id) + " have some: say FLUSHALL to those whose data is not wanted");
+  if (with_keys.empty() && empty.empty())
+    return waits("a server with swim.slots no is there that is no arbiter");
+  m.set.told.clear();
+  return with_keys.empty() ? empty : with_keys;
+}
+
+void note_left_out(Machine& m) {
+  tell_once(m, NoteLevel::warning,
+            "this server has keys that are not the set's, and serves nothing: after FLUSHALL here it becomes "
+            "a replica");
+}
+
+}  // namespace vswim::core

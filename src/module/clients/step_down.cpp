@@ -1,0 +1,24 @@
+#include "module/clients/step_down.hpp"
+
+#include <algorithm>
+#include <utility>
+
+namespace vswim::module {
+
+void StepDown::review(Instant now) {
+  constexpr Duration until_all_know = seconds(1);
+  const bool led = std::exchange(leads_, table_.served[0]);
+  has_led_ |= led;
+  const bool follows = table_.replica_here || table_.outside;
+  recent_until_ = follows ? std::min(recent_until_, now + until_all_know) : Instant::never();
+  if (table_.slotless && led && !leads_) fence_.close_all([](const auto&, const auto&) { return true; });
+}
+
+bool StepDown::part_with_answered() {
+  if (asked_.empty() && answered_.empty()) return false;
+  for (const std::uint64_t client : answered_) api_.DeauthenticateAndCloseClient(ctx_, client);
+  answered_ = std::exchange(asked_, {});
+  return !answered_.empty();
+}
+
+}  // namespace vswim::module

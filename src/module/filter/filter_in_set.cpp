@@ -1,0 +1,83 @@
+// The filter where clients know nothing of slots (swim.slots no). No key can be elsewhere, so none is looked at, and the server runs
+// transactions, blocking commands and PUBLISH itself. What is left is the lease, and replies that wait for replicas.
+#include "module/commands/cluster_command.hpp"
+#include "module/filter/filter.hpp"
+#include "runtime/node.hpp"
+
+namespace vswim::module {
+
+using core::Decision;
+
+void Filter::in_set(const Call& call) {
+  const Command& command = call.command;
+  ClientState& client = call.client;
+  if (command.special != Special::none) {
+    // To ask the server whether it has refused MULTI takes longer than a command does.
+    if (client.in_transaction && command.special != Special::exec && !in_server_transaction(api, client))
+      client.end_transaction();
+    if (command.special == Special::cluster && tells_of_cluster(call.arguments))
+      return;  // the server refuses it
+    if (is_treated(call)) return;
+  }
+  const Command* part = command.container ? router.subcommand(command, call.arguments) : &command;
+  if (!part) return;
+  const Call whole{call.arguments, *part, client, false};
+  if (part->subscribes) {
+    client.may_be_subscribed = true;
+    // It would hear nothing, and not know.
+    const bool hears = situation.native_replica ? !step_down.is_adrift() : table.served[0];
+    if (!hears && !table.arriving) stop_in_set(whole, router.refusal_in_set(false));
+  } else if (part->needs_data()) {
+    on_data_in_set(whole);
+  } else {
+    inner.let_through(Instant{});
+  }
+}
+
+void Filter::on_data_in_set(const Call& call) {
+  const Command& command = call.command;
+  ClientState& client = call.client;
+  const bool writes = command.write || command.may_write;
+  if (client.in_transaction) {
+    client.transaction_slot = 0;
+    client.transaction_writes |= writes;
+  }
+  const Instant now = runtime::instant_now();
+  if (core::leads_set(table, now) && !table.writes_held && !confirms(client)) return let_into_set(call, now);
+
+  if (client.in_transaction && !in_server_transaction(api, client)) client.end_transaction();
+  const Verdict verdict = router.judge(call);
+  // Only the server can watch, and EXEC is judged anew.
+  if (verdict.decision == Decision::hold && (client.in_transaction || command.special == Special::watch))
+    return;
+  if (verdict.decision != Decision::serve) return stop_in_set(call, verdict);
+  if (situation.native_replica) {
+    if (writes && step_down.is_recent(now)) step_down.part_with(client.id);
+    if (command.script) inner.transaction_begins(ClientState::no_slot, true);
+    return;
+  }
+  if (passes_at_once(call) || (!command.pubsub && awaits_replicas(call, ClientState::no_slot))) return;
+  let_into_set(call, now);
+}
+
+void Filter::let_into_set(const Call& call, Instant now) {
+  const Command& command = call.command;
+  inner.let_through(now);
+  if (command.plain) return fence.served_plain(table);
+  fence.served(table);
+  if (command.script) inner.transaction_begins(ClientState::no_slot, true);
+  if (command.special == Special::watch) call.client.watching = true;
+  // It may wait on while writes are held, since nothing comes for it then.
+  if (command.blocking && !is_paused()) call.client.waiting_slot = 0;
+}
+
+void Filter::stop_in_set(const Call& call, const Verdict& verdict) {
+  if (verdict.decision != Decision::hold) {
+    if (step_down.is_recent(runtime::instant_now())) step_down.part_with(call.client.id);
+  } else if (call.command.blocking && on_blocking(call, 0, true)) {
+    return;
+  }
+  stop(call, verdict);
+}
+
+}  // namespace vswim::module

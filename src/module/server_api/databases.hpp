@@ -1,0 +1,24 @@
+// The server's databases, of which a context is in one.
+#pragma once
+
+#include <cstdint>
+
+#include "module/server_api/api.hpp"
+
+namespace vswim::module {
+
+// visit(number, keys) for each that has some. `ctx` is in database 0 before and after.
+template <class Visit>
+void each_database(const Api& api, Ctx* ctx, Visit visit) {
+  for (int number = 0; api.SelectDb(ctx, number) == api_ok; ++number) {
+    if (const std::uint64_t keys = api.DbSize(ctx); keys > 0) visit(number, keys);
+  }
+  api.SelectDb(ctx, 0);
+}
+
+inline int database_of(const Api& api, std::uint64_t client) {
+  ClientInfo info;
+  return api.GetClientInfoById(&info, client) == api_ok ? info.database : 0;
+}
+
+}  // namespace vswim::module

@@ -1,0 +1,107 @@
+#!/usr/bin/python3
+"""One data set from its first start on: it forms around the data that there is, is restored, and becomes a cluster."""
+import collections
+import concurrent.futures
+import shutil
+import threading
+
+from harness import Server, check, equal, main, wait_until
+from resp import slot_of
+from sets import DataSet
+
+
+def in_database(server, number, *command):
+    return server.connect().pipeline([["SELECT", number], command])[1]
+
+
+def dump_of_a_plain_server(folder):
+    plain = Server(folder, "plain", native=True, config={"cluster-enabled": "no"}).start()
+    in_database(plain, 5, "SET", "k", "saved")
+    plain.call("SAVE")
+    plain.kill()
+    return plain.folder / "dump.rdb"
+
+
+def says(server, text):
+    wait_until(lambda: text in "\n".join(server.call("SWIM.STATUS")), f"SWIM.STATUS says {text!r}")
+
+
+def test_it_forms_around_data_and_is_restored():
+    data_set = DataSet(servers=3, arbiters=0)
+    empty, unwanted, wanted = data_set.servers
+    dump = dump_of_a_plain_server(data_set.folder)
+    for server in unwanted, wanted:
+        shutil.copy(dump, server.folder)
+    empty.start()
+    unwanted.start()
+    says(empty, "all 3 servers of swim.seeds see each other, and this one sees 1")
+    wanted.start()
+    says(empty, "only one server has keys")
+    unwanted.call("FLUSHALL")
+    equal(data_set.start().primary(), wanted, "the first primary")
+
+    in_database(wanted, 5, "SET", "k", "newer")
+    data_set.wait_replicated()
+    for server in data_set.servers:
+        equal(in_database(server, 5, "GET", "k"), "newer", f"at {server}")
+        server.stop()
+    for server in data_set.servers:
+        server.kill()
+        (server.folder / "dump.rdb").unlink(missing_ok=True)
+    shutil.copy(dump, empty.folder)
+    data_set.start()
+    wait_until(lambda: all(in_database(s, 5, "GET", "k") == "saved" for s in data_set.servers), "all have the backup")
+
+
+def test_one_command_forms_it_and_one_makes_it_a_cluster():
+    data_set = DataSet(arbiters=0, config={"swim.seeds": '""'})
+    one, other = [server.start() for server in data_set.servers]
+    one.call("CLUSTER", "MEET", other.host, other.port)
+    primary, replica = data_set.start().primary(), data_set.replicas()[0]
+    primary.call("DEBUG", "POPULATE", 50000)
+    in_database(primary, 2, "SET", "k", 1)
+    check("1 in database 2" in str(primary.ask("CLUSTER", "ENABLE")), "it says what stands in the way")
+    elsewhere = primary.connect()
+    elsewhere.pipeline([["SELECT", 2], ["MOVE", "k", 0]])
+    data_set.wait_replicated()
+    check("the primary" in str(replica.ask("CLUSTER", "ENABLE")), "a replica refuses it")
+
+    began, enough = threading.Event(), threading.Event()
+
+    def write():
+        client, number = primary.connect(30), 0
+        while not enough.is_set():
+            number += 1
+            client.call("SET", f"new:{number}", 1)
+            client.call("DEL", f"key:{number}")
+            began.set()
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            began.wait(30)
+            equal(primary.call("CLUSTER", "ENABLE"), "OK", "ENABLE")
+            wait_until(lambda: primary.call("CLUSTER", "COUNTKEYSINSLOT", 0) >= 0, "the keys are counted")
+        finally:
+            enough.set()
+        writer.result()
+    check(elsewhere.answers_within(30), "a connection in another database has ended")
+    keys = collections.Counter(map(slot_of, primary.call("KEYS", "*")))
+    counted = {slot: stats[1] for slot, stats in primary.call("CLUSTER", "SLOT-STATS", "SLOTSRANGE", 0, 16383) if stats[1]}
+    check(counted == keys, "each slot's keys are counted right")
+    check("CROSSSLOT" in str(primary.ask("MSET", "a", 1, "b", 2)), "it is a cluster")
+    wait_until(lambda: "MOVED" in str(replica.ask("GET", "k")), "so says the replica")
+    equal([primary.call(*c.split()) for c in ("CLUSTER DISABLE", "MSET a 1 b 2", "CLUSTER ENABLE")], ["OK"] * 3, "back, and again")
+
+    replica.kill()
+    replica.start()
+    wait_until(lambda: "MOVED" in str(replica.ask("GET", "k")), "also after a restart with its old configuration")
+    new = Server(data_set.folder, "new", config={"swim.slots": "no", "swim.seeds": f"{primary.host}:{primary.port}"}).start()
+    slot = slot_of("k")
+    wait_until(lambda: primary.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", new.id()), "a slot moves")
+    wait_until(lambda: new.call("GET", "k") == "1", "to a second shard")
+    check("move all slots" in str(primary.ask("CLUSTER", "DISABLE")), "then there is no way back")
+
+
+if __name__ == "__main__":
+    main(test_it_forms_around_data_and_is_restored, test_one_command_forms_it_and_one_makes_it_a_cluster)
