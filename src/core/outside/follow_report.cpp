@@ -32,6 +32,9 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
   FollowReport report;
   const auto lacks = [&](std::string text) { report.missing.push_back(std::move(text)); };
   const auto& picture = m.outside.watch.picture();
+  for (const auto& [node, word] : words) {
+    if (word.lacks) report.notes.push_back(word.obstacle);
+  }
   if (m.outside.over) return report;
   if (!picture) {
     lacks("no server of swim.follow tells its cluster" +
@@ -42,12 +45,22 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
     const auto name = m.name_of(node);
     for (const auto& note : word.notes) report.notes.push_back(name.substr(0, name.find(' ')) + ": " + note);
   }
+  if (picture->of_module && !is_home(m))
+    report.notes.emplace_back(
+        "that cluster runs this module, too. It is followed and not joined, because its swim.follow does not "
+        "name the same servers");
+  if (!m.settings.slots && picture->shards.size() > 1)
+    lacks("a set (swim.slots no) has one shard, and that cluster has more");
   SlotSet covered;
   for (const auto& shard : picture->shards) {
     covered |= shard.slots;
+    if (has_come(m, shard)) continue;
     FollowedShard row{slots_text(shard.slots, ranges_max), shard.primary.text(), {}, false};
     for (const auto& [node, word] : words) {
-      if (word.primary != row.primary || (!row.follower.empty() && row.linked)) continue;
+      if (word.primary != row.primary) continue;
+      if (!row.follower.empty())
+        lacks("two servers follow " + row.primary + ": one is about to become the other's replica");
+      if (row.linked) continue;
       const auto endpoint = m.name_of(node);
       row.follower = endpoint.substr(0, endpoint.find(' '));
       row.linked = word.linked;
@@ -74,8 +87,12 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
     if (m.table.owner[slot] != RoutingTable::unowned) covered.set(slot);
   }
   if (!covered.all()) lacks("slots " + slots_text(~covered, ranges_max) + " have no owner there");
-  for (const auto& replica : live_replicas(picture->nodes)) {
-    if (!runs_here(m, replica))
+  if (picture->sentinels > 0)
+    lacks("Sentinels watch " + picture->shards.front().primary.text() + " still (" +
+          std::to_string(picture->sentinels) + "), and would go on sending clients there: stop them");
+  // Replicas of this module lose the slots with their primary.
+  for (const auto& replica : picture->nodes.empty() ? picture->replicas : live_replicas(picture->nodes)) {
+    if (!picture->of_module && !runs_here(m, replica))
       lacks(replica + " is a replica there still, and could become primary: restart it with this module");
   }
   return report;

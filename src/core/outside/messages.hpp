@@ -28,7 +28,7 @@ struct OutsideWord {
   bool lacks = false;                // it went on without somebody who may have had more
   std::string primary{};             // "host:port" of that one; empty: this node follows nobody there
   std::string trouble{};             // a sentence
-  std::string obstacle{};            // a sentence: what a takeover would lose
+  std::string obstacle{};            // a sentence: what a takeover would lose; with `lacks`, may have lost
   std::vector<std::string> notes{};  // sentences about what will be different behind a takeover
 };
 

@@ -35,7 +35,8 @@ struct Takeover {            // that a client of this node asked for
   bool force = false;
   Instant limit{}, next_ask{};
   OutsideWords words;
-  std::string outcome;  // of the last one: an error, or empty
+  std::string outcome;  // of the last one: an error, or empty,
+  std::string lacking;  // and what may be missing
 };
 
 struct SetupState {                               // what replication does not bring along, as compared last
@@ -56,8 +57,10 @@ struct OutsideState {
   bool ended = false;             // a user says so
   bool settled = false;           // this shard has had slots of its own
   bool over = false;              // every slot has had an owner here
+  Ticket published;               // whom a set follows
   // ---- proc_taking.cpp ----
   Taking taking;
+  std::string lacking;         // a sentence: what may be missing here since the takeover
   std::uint64_t question = 0;  // of the taking
   Ticket write;                // of the log
   Instant next_try{};
@@ -79,6 +82,8 @@ void on_outside_answer(Machine& m, const OutsideAnswer& answer);
 bool follows_outside(const Machine& m);
 std::optional<ServerAddress> outside_primary(const Machine& m);  // that one, once it is known
 const OutsideShard* shard_outside(const Machine& m);             // whose data is here; null: not known
+bool has_come(const Machine& m, const OutsideShard& shard);      // its slots have owners here
+bool is_home(const Machine& m);  // what swim.follow names is this very cluster
 // It has just started, and knows neither that cluster nor its place here: clients would take what it could tell for all.
 bool looks_for_its_place(const Machine& m);
 std::string follows_text(const Machine& m);  // for CLUSTER INFO; empty: nobody

@@ -1,6 +1,7 @@
 #include "core/outside/picture.hpp"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "core/outside/resp.hpp"
@@ -97,6 +98,25 @@ std::string_view info_value(std::string_view text, std::string_view name) {
       return line.substr(name.size() + 1);
   }
   return {};
+}
+
+bool runs_module(std::string_view info) { return !info_value(info, "swim_role").empty(); }
+
+std::optional<NodeId> node_in(std::string_view info) {
+  return NodeId::parse(info_value(info, "swim_node_id"));
+}
+
+bool names_the_same(std::string_view setting, const std::vector<ServerAddress>& named) {
+  std::string text(setting);
+  std::erase_if(text, [](char c) { return c == '[' || c == ']'; });
+  std::ranges::replace_if(
+      text, [](char c) { return c <= ' '; }, ',');
+  std::set<std::string> there, here;
+  for (const auto word : split(text, ',')) {
+    if (!word.empty()) there.emplace(word);
+  }
+  for (const auto& at : named) here.insert(at.text());
+  return there == here;
 }
 
 std::optional<std::vector<OutsideShard>> outside_shards(const Reply& slots, const ServerAddress& asked) {

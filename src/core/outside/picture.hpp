@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/ids.hpp"
 #include "core/commands/reply.hpp"
 #include "core/engine.hpp"
 #include "core/outside/ports.hpp"
@@ -39,11 +40,20 @@ struct OutsidePicture {
   std::string nodes;  // CLUSTER NODES
   Reply all;          // CLUSTER SHARDS
   OutsidePorts ports{};
-  bool home = false;  // it is a cluster of this module's, with all slots: a server belongs in it
+  bool of_module = false;  // its servers run this module,
+  bool home = false;       // with the same swim.follow, and have all slots: a server belongs in it
+  std::vector<std::string> replicas{};  // of a plain primary: those that are no companions
+  std::uint64_t sentinels = 0;          // so many watch it
 };
 
 // "name:value" in INFO or CLUSTER INFO; empty: it has none of that name.
 std::string_view info_value(std::string_view text, std::string_view name);
+
+// By INFO swim.
+bool runs_module(std::string_view info);
+std::optional<NodeId> node_in(std::string_view info);
+// Whether this value of swim.follow names just these servers, in any order.
+bool names_the_same(std::string_view setting, const std::vector<ServerAddress>& named);
 
 // By CLUSTER SLOTS; a server that does not tell its own address is where it was `asked`. Absent: that is no such reply.
 std::optional<std::vector<OutsideShard>> outside_shards(const Reply& slots, const ServerAddress& asked);

@@ -68,13 +68,14 @@ std::vector<Address> strangers(const Machine& m) {
 
 // Of those that follow one primary there all but one become replicas of that one here.
 std::optional<ShardId> better_place(const Machine& m) {
+  if (!m.settings.slots && m.owner_of(0)) return m.owner_of(0);
   const auto* followed = shard_outside(m);
   if (followed == nullptr) return std::nullopt;
   const auto shard_of = [&](const NodeId& id) {
     const auto* member = m.view.member(id);
     return member == nullptr || id == m.view.self() ? std::nullopt : std::optional(member->shard);
   };
-  if (m.outside.watch.picture()->home) {
+  if (is_home(m)) {
     const auto id = NodeId::parse(followed->id);
     return id ? shard_of(*id) : std::nullopt;
   }
@@ -89,7 +90,9 @@ std::optional<ShardId> better_place(const Machine& m) {
 
 void find_place(Machine& m) {
   if (!m.only_member()) return;
-  if (auto others = strangers(m); !others.empty()) return look_at(m, std::move(others));
+  if (auto others = strangers(m); !others.empty() && (m.alone() || !m.outside.over))
+    return look_at(m, std::move(others));
+  if (m.settings.arbiter) return;
   const auto place = better_place(m);
   if (!place || *place == m.view.own_shard() || !may_move(m)) return;
   m.note(NoteLevel::notice, "this server has the data of " + m.name_of(*place) + ": becoming its replica");
@@ -108,19 +111,57 @@ void look_around(Machine& m) {
     s.next_place = m.now;
   }
   // Whose data this server has is known when it has loaded it.
-  if (!s.watch.picture() || !m.engine.known || m.engine.report.loading) return;
+  if (!m.engine.known || m.engine.report.loading) return;
+  if (!s.watch.picture() && m.settings.slots) return;  // a set that is home shows none
   if (!m.every(place_interval, s.next_place)) return;
-  choose(m);
-  if (follows_outside(m) && s.taking.idle()) find_place(m);
+  if (s.watch.picture() && !m.settings.arbiter) choose(m);
+  if ((follows_outside(m) || m.settings.arbiter) && s.taking.idle()) find_place(m);
+}
+
+// For this node's sentinel port, which knows gossip only.
+void publish_followed(Machine& m) {
+  auto& s = m.outside;
+  if (m.settings.slots || !next_may_go(m, s.published)) return;
+  std::optional<std::string> wanted;
+  if (const auto& picture = s.watch.picture(); picture && !s.ended && !(s.over && cluster_has_slots(m))) {
+    const auto& primary = picture->shards.front().primary;
+    wanted = primary.host + " " + std::to_string(primary.port);
+  }
+  const auto key = "node:" + m.view.self().hex() + ":outside";
+  const auto* present = m.view.global().value(key);
+  if (present == nullptr ? !wanted : *present == wanted) return;
+  s.published = write_gossip(m, contract::Scope::global, {{key, wanted, m.view.global().revision(key)}});
+}
+
+// The log has them a moment before their former primary is closed.
+bool has_its_slots(const Machine& m) {
+  const auto& record = m.log.outside();
+  return m.log.slots().owns_any() && (!record || record->value.taken || m.outside.taking.has_closed());
 }
 
 }  // namespace
 
 bool follows_outside(const Machine& m) {
   const auto& s = m.outside;
-  if (m.settings.follow.empty() || s.ended || s.settled) return false;
+  if (m.settings.follow.empty() || m.settings.arbiter || s.ended || s.settled) return false;
   const auto& named = m.log.primaryship();
-  return named && named->node == m.view.self() && !m.log.slots().owns_any();
+  return named && named->node == m.view.self() && !has_its_slots(m);
+}
+
+bool has_come(const Machine& m, const OutsideShard& shard) {
+  for (auto slot = shard.slots._Find_first(); slot < slot_count; slot = shard.slots._Find_next(slot)) {
+    if (m.table.owner[slot] == RoutingTable::unowned) return false;
+  }
+  return true;
+}
+
+bool is_home(const Machine& m) {
+  const auto& picture = m.outside.watch.picture();
+  const auto is_member = [&](const OutsideShard& shard) {  // somebody has said CLUSTER MEET
+    const auto id = NodeId::parse(shard.id);
+    return id && m.view.member(*id) != nullptr;
+  };
+  return picture && picture->of_module && (picture->home || std::ranges::any_of(picture->shards, is_member));
 }
 
 const OutsideShard* shard_outside(const Machine& m) {
@@ -134,7 +175,7 @@ std::optional<ServerAddress> outside_primary(const Machine& m) {
   if (!follows_outside(m) || m.outside.taking.has_all()) return std::nullopt;
   if (const auto& record = m.log.outside(); record && !record->value.taken) return record->value.primary;
   const auto* shard = shard_outside(m);
-  return shard == nullptr || m.outside.watch.picture()->home ? std::nullopt : std::optional(shard->primary);
+  return shard == nullptr || is_home(m) ? std::nullopt : std::optional(shard->primary);
 }
 
 bool looks_for_its_place(const Machine& m) {
@@ -152,7 +193,7 @@ std::string follows_text(const Machine& m) {
 std::shared_ptr<const OutsideRoutes> outside_routes(const Machine& m) {
   const auto& s = m.outside;
   const auto& picture = s.watch.picture();
-  if (m.settings.follow.empty() || s.ended || s.over || !picture || picture->home) return nullptr;
+  if (m.settings.follow.empty() || s.ended || s.over || !picture || is_home(m)) return nullptr;
   auto routes = std::make_shared<OutsideRoutes>();
   routes->owner.fill(RoutingTable::unowned);
   const bool has_data =
@@ -185,8 +226,10 @@ void on_outside_answer(Machine& m, const OutsideAnswer& answer) {
 
 void step_outside(Machine& m) {
   auto& s = m.outside;
-  if (m.settings.follow.empty() || s.ended || m.view.members().empty()) return;
-  if (!s.settled && m.log.slots().owns_any()) {
+  if (m.settings.follow.empty() || m.view.members().empty()) return;
+  publish_followed(m);
+  if (s.ended) return;
+  if (!s.settled && has_its_slots(m)) {
     s.settled = true;
     m.dirty = true;
   }

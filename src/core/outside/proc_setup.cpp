@@ -48,8 +48,7 @@ void on_users(Machine& m, const OutsideAnswer& answer) {
 void step_setup(Machine& m) {
   auto& s = m.outside.setup;
   const auto* shard = shard_outside(m);
-  if (m.outside.over || shard == nullptr || m.outside.watch.picture()->home || !m.outside.taking.idle())
-    return;
+  if (m.outside.over || shard == nullptr || is_home(m) || !m.outside.taking.idle()) return;
   if (s.there != 0 || s.here != 0 || s.making != 0 || !m.every(interval, s.next)) return;
   s.there = ask(m, shard->primary, setup_questions(), false);
 }
@@ -70,6 +69,7 @@ bool on_setup_answer(Machine& m, const OutsideAnswer& answer) {
   } else if (is(s.here)) {
     if (shard == nullptr) return true;
     s.found = compare_setup(shard->primary.text(), s.told, answer.replies);
+    if (!m.settings.slots) s.found.obstacle.clear();  // a set has all databases
     s.known = true;
     if (!s.found.users.empty()) s.making = ask(m, {}, s.found.users, true);
   } else if (is(s.making)) {

@@ -2,6 +2,7 @@
 // moment behind which going on is safe nothing has changed anywhere. That one may die: then those that have gone on are followed
 // by the others (proc_taking.cpp), and what they hold is let go of by itself.
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "core/commands/commands.hpp"
@@ -40,12 +41,23 @@ void ask(Machine& m, const OutsideOrder& order, const Lacks& lacks) {
   }
 }
 
+bool lacks_word(const Takeover& t, const NodeId& node) {
+  const auto word = t.words.find(node);
+  return word == t.words.end() || (!word->second.primary.empty() && word->second.reached < t.to);
+}
+
 void end(Machine& m, std::string outcome) {
   auto& t = m.outside.takeover;
   if (t.to != Step::none && t.to < Step::taken && !outcome.empty())
     ask(m, {t.number, Step::none, true, false}, [](const NodeId&) { return true; });
   m.note(outcome.empty() ? NoteLevel::notice : NoteLevel::warning,
          outcome.empty() ? "takeover: every slot is served here" : "takeover: " + outcome);
+  for (const auto& [node, word] : t.words) {
+    if (word.lacks) t.lacking += (t.lacking.empty() ? "" : ". And ") + word.obstacle;
+    if (outcome.empty() && t.force && lacks_word(t, node))
+      t.lacking += (t.lacking.empty() ? "" : ". And ") + ("writes of " + word.primary) +
+                   " may be missing: its follower has not told";
+  }
   t.outcome = std::move(outcome);
   t.number = 0;
 }
@@ -57,9 +69,22 @@ void go_to(Machine& m, Step step) {
   t.limit = m.in(limits[static_cast<std::size_t>(step)]);
 }
 
-bool lacks_word(const Takeover& t, const NodeId& node) {
-  const auto word = t.words.find(node);
-  return word == t.words.end() || (!word->second.primary.empty() && word->second.reached < t.to);
+Reply outcome_of(const Takeover& t) {
+  if (!t.outcome.empty()) return Reply::error(t.outcome + (t.lacking.empty() ? "" : ". And " + t.lacking));
+  return t.lacking.empty() ? Reply::ok() : Reply{Reply::Simple{"OK, but " + t.lacking}};
+}
+
+// Of those that follow one primary only one may take its slots: who has begun, else who has most.
+void keep_one_for_each(OutsideWords& words) {
+  const auto rank = [](const OutsideWord& word) {
+    return std::pair(word.reached == Step::none, word.behind);
+  };
+  std::map<std::string, NodeId> best;
+  for (const auto& [node, word] : words) {
+    auto& known = best.try_emplace(word.primary, node).first->second;
+    if (rank(word) < rank(words.at(known))) known = node;
+  }
+  std::erase_if(words, [&](const auto& entry) { return best.at(entry.second.primary) != entry.first; });
 }
 
 // Everybody has said where it is.
@@ -71,7 +96,9 @@ void begin(Machine& m) {
   // Who is needed; whoever else is slow to answer keeps nobody waiting.
   std::erase_if(t.words, [](const auto& entry) { return entry.second.primary.empty(); });
   if (t.words.empty()) return end(m, "ERR no server here follows that cluster, nothing has changed");
-  go_to(m, Step::noted);
+  keep_one_for_each(t.words);
+  go_to(m, t.force ? Step::taken
+                   : Step::noted);  // what is forced is not taken back, so nobody waits for another
 }
 
 void start(Machine& m, const Invocation& call, bool force) {
@@ -86,9 +113,7 @@ void start(Machine& m, const Invocation& call, bool force) {
        [number = t.number](Machine& machine, const Invocation& kept, bool late) {
          const auto& takeover = machine.outside.takeover;
          const bool over = takeover.number != number;
-         if (over)
-           machine.reply(kept.ticket,
-                         takeover.outcome.empty() ? Reply::ok() : Reply::error(takeover.outcome));
+         if (over) machine.reply(kept.ticket, outcome_of(takeover));
          if (!over && late)
            machine.reply(kept.ticket,
                          Reply::error("ERR the takeover goes on: SWIM.FOLLOW tells how far it is"));
@@ -124,8 +149,9 @@ void tell(Machine& m, const Invocation& call, bool json) {
 void step_takeover(Machine& m) {
   auto& t = m.outside.takeover;
   if (t.number == 0) return;
-  if (every_slot_has_owner(m)) return end(m, "");
   const auto lacks = [&](const NodeId& node) { return lacks_word(t, node); };
+  const bool all_told = std::ranges::none_of(t.words, [&](const auto& entry) { return lacks(entry.first); });
+  if (every_slot_has_owner(m) && (all_told || m.due(t.limit))) return end(m, "");
   const auto nodes = everybody(m);
   if (t.to == Step::none) {
     if (m.due(t.limit) || std::ranges::none_of(nodes, lacks)) return begin(m);
@@ -134,7 +160,7 @@ void step_takeover(Machine& m) {
       if (t.to == Step::held && !word.trouble.empty())
         return end(m, "ERR nothing has changed: " + word.trouble);
     }
-    if (std::ranges::none_of(t.words, [&](const auto& entry) { return lacks(entry.first); })) {
+    if (all_told) {
       go_to(m, t.to == Step::noted ? Step::held : Step::taken);
       return step_takeover(m);
     }

@@ -40,6 +40,33 @@ contract::Batch slots_of_record(const Machine& m, const OutsideRecord& record) {
   });
 }
 
+std::string lacking_text(const Machine& m) {
+  const auto& what = m.outside.taking.what();
+  const auto& engine = m.engine.report;
+  auto text = "writes to slots " + slots_text(what.slots, 8) + " may be missing: those that " +
+              what.primary.text() + " acknowledged behind offset " + std::to_string(engine.offset);
+  if (!m.engine.ran_on) return text + "; its follower has had no link to it since it was started";
+  if (engine.link_up) return text;
+  return text + "; the link to it was lost " + std::to_string(engine.down_since_ms / 1000) +
+         " s before the takeover";
+}
+
+bool is_replaced(const Machine& m) {
+  const auto& picture = m.outside.watch.picture();
+  const auto& what = m.outside.taking.what();
+  return picture && !m.outside.taking.idle() && std::ranges::any_of(picture->shards, [&](const auto& shard) {
+           return shard.answers && shard.primary != what.primary && (shard.slots & what.slots).any();
+         });
+}
+
+// It was started again with this module, and has joined.
+bool is_of_a_member(const Machine& m, const OutsideAnswer& answer) {
+  return std::ranges::any_of(answer.replies, [&](const Reply& reply) {
+    const auto id = node_in(reply_text(reply));
+    return id && m.view.member(*id) != nullptr;
+  });
+}
+
 void on_written(Machine& m, const contract::Completed& done, Write what) {
   auto& s = m.outside;
   if (s.write != done.ticket) return;
@@ -48,21 +75,19 @@ void on_written(Machine& m, const contract::Completed& done, Write what) {
   if (!ok || what != Write::slots) return;
   m.note(NoteLevel::notice, "slots " + slots_text(s.taking.what().slots, 8) + " have come here from " +
                                 s.taking.what().primary.text());
-  if (s.taking.may_lack_writes())
-    m.note(NoteLevel::warning, s.taking.what().primary.text() +
-                                   " did not answer: what it acknowledged and had not sent here is missing");
+  if (!s.lacking.empty()) m.note(NoteLevel::warning, s.lacking);
   expect_promotion(m);
   m.dirty = true;
 }
 
 void write(Machine& m, Write what) {
-  auto record = m.outside.taking.what();
+  const auto& record = m.outside.taking.what();
   const std::string key(outside_key);
   const auto revision = m.log.revision(key);
   contract::Batch batch;
   if (what == Write::slots) {
     batch = slots_of_record(m, record);
-    record.taken = true;
+    if (m.outside.taking.may_lack_writes() && m.outside.lacking.empty()) m.outside.lacking = lacking_text(m);
   }
   const bool erases = what == Write::erase;
   if (erases && !revision) return m.outside.taking.on_written(true);
@@ -76,8 +101,8 @@ void write(Machine& m, Write what) {
 void go_on_with_others(Machine& m) {
   auto& s = m.outside;
   const auto* shard = shard_outside(m);
-  if (!follows_outside(m) || shard == nullptr || s.watch.picture()->home || !cluster_has_slots(m)) return;
-  if (!m.every(try_again, s.next_try)) return;
+  if (!follows_outside(m) || shard == nullptr || is_home(m) || !cluster_has_slots(m)) return;
+  if (!m.every(try_again, s.next_try) || has_come(m, *shard)) return;
   if (s.taking.idle())
     m.note(NoteLevel::notice,
            "others have their slots here by now: taking those of " + shard->primary.text());
@@ -100,7 +125,7 @@ void guard(Machine& m) {
   const auto& record = m.log.outside();
   if (!record || !record->value.taken || !m.primary_here || !s.taking.idle() || s.guard_question != 0) return;
   if (!m.every(guard_interval, s.next_guard)) return;
-  s.guard_question = ask(m, record->value.primary, {{"CLUSTER", "INFO"}, {"CLUSTER", "NODES"}});
+  s.guard_question = ask(m, record->value.primary, {{"INFO", "swim"}, {"CLUSTER", "NODES"}});
 }
 
 void on_guard_answer(Machine& m, const OutsideAnswer& answer) {
@@ -108,8 +133,8 @@ void on_guard_answer(Machine& m, const OutsideAnswer& answer) {
   s.guard_question = 0;
   const auto& record = m.log.outside();
   if (!answer.all(2) || !record || !record->value.taken) return;
-  if (!info_value(reply_text(answer.replies[0]), "swim_primary_here")
-           .empty()) {  // it has come as what it is to be
+  if (!reply_error(answer.replies[0]).empty()) return;
+  if (runs_module(reply_text(answer.replies[0]))) {  // it has come as what it is to be
     if (next_may_go(m, s.write))
       s.write = write_log(m, {{std::string(outside_key), std::nullopt, record->revision}});
     return;
@@ -121,9 +146,7 @@ void on_guard_answer(Machine& m, const OutsideAnswer& answer) {
          record->value.primary.text() +
              " was started without this module and wants to serve slots that are served here: they are "
              "deleted there. Start it with the module");
-  auto commands = closing(plain);
-  if (!plain) commands.insert(commands.begin(), deletion_of(own->slots));
-  ask(m, record->value.primary, std::move(commands));
+  ask(m, record->value.primary, closing(own ? own->slots : SlotSet{}, plain));
 }
 
 }  // namespace
@@ -139,10 +162,12 @@ void step_taking(Machine& m) {
   go_on_with_others(m);
   const auto& record = m.log.outside();
   const auto& engine = m.engine.report;
+  const bool was_held = s.taking.was_held();
   const auto wish = s.taking.step({m.now, engine.offset, engine.history,
                                    engine.is_replica && engine.link_up && !engine.sync_in_progress,
-                                   record ? &record->value : nullptr, m.primary_here});
-  if (const auto reached = s.taking.reached(); reached == Taking::Step::held && s.told < reached)
+                                   record ? &record->value : nullptr, m.primary_here,
+                                   record && m.log.slots().owns_any(), is_replaced(m)});
+  if (!was_held && s.taking.was_held())
     m.note(NoteLevel::notice,
            "writes are paused at " + s.taking.what().primary.text() + ", and all of it is here");
   if (!wish.ask.empty()) s.question = ask(m, s.taking.what().primary, wish.ask);
@@ -159,7 +184,8 @@ bool on_taking_answer(Machine& m, const OutsideAnswer& answer) {
     return true;
   }
   if (answer.number != s.question) return false;
-  s.taking.on_answer(m.now, answer);
+  const OutsideAnswer gone{answer.number, {}, "it runs this module by now", true};
+  s.taking.on_answer(m.now, is_of_a_member(m, answer) ? gone : answer);
   return true;
 }
 
@@ -168,10 +194,11 @@ OutsideWord outside_word(const Machine& m, std::uint64_t number) {
   OutsideWord word;
   word.number = number;
   word.reached = s.settled ? Taking::Step::taken : s.taking.reached();
-  word.lacks = s.taking.may_lack_writes();
+  word.lacks = !s.lacking.empty();
+  word.obstacle = s.lacking;
   word.notes = setup_remarks(m);
   if (!s.taking.idle()) word.trouble = s.taking.trouble();
-  const auto primary = outside_primary(m);
+  const auto primary = follows_outside(m) && !s.taking.idle() ? s.taking.what().primary : outside_primary(m);
   if (!primary) return word;
   word.primary = primary->text();
   if (s.taking.idle()) word.obstacle = setup_obstacle(m);
@@ -187,6 +214,8 @@ void on_outside_order(Machine& m, const NodeId& from, const OutsideOrder& order)
   const auto* shard = shard_outside(m);
   if (order.stop) {
     s.taking.stop();
+  } else if (order.to != Taking::Step::none && !s.taking.idle()) {
+    s.taking.go(order.to, s.taking.what(), order.force);
   } else if (order.to != Taking::Step::none && outside_primary(m) && shard != nullptr) {
     s.taking.go(order.to, {false, shard->primary, shard->slots}, order.force);
   }

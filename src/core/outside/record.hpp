@@ -1,5 +1,6 @@
 // What a shard's log says of slots that come from a primary outside, under "outside": whoever is named primary here next goes on
-// with it. Until they are taken, that primary has them, or nobody; behind that it may be started again and must not serve them.
+// with it. Until they are taken, that primary serves them, or nobody, even if the log has them already; behind that it may be
+// started again and must not serve them.
 #pragma once
 
 #include <optional>

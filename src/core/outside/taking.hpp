@@ -2,9 +2,10 @@
 //
 //   noted   this shard's log says what is about to come, and from where
 //   held    writes are paused there, and everything that was acknowledged is here
-//   taken   the slots were deleted there, this has reached its offset once more, and the log has them
+//   taken   writes are barred there for good, this has reached its offset once more, the log has the slots, and that server
+//           has lost them and is closed
 //
-// Up to the deletion everything can be taken back, and the pause runs out by itself. Behind it nobody can write there, so that
+// Up to the bar everything can be taken back, and the pause runs out by itself. Behind it nobody can write there, so that
 // going on is safe whoever dies: what the log says is found again by the next life, or by who is named primary then.
 #pragma once
 
@@ -19,10 +20,9 @@
 
 namespace vswim::core {
 
-std::vector<std::string> deletion_of(const SlotSet& slots);
-// Of a server that has no slots any more. Its clients are to look for another one at once, and nothing may be added to its
-// history, which it brings along when it is started again as a replica.
-OutsideCommands closing(bool plain = false);
+// Of a server whose `slots` are here; none: it has lost them already, or is `plain`. Its clients are to look for another one at
+// once, and nothing may be added to its history, which it brings along when it is started again as a replica.
+OutsideCommands closing(const SlotSet& slots, bool plain);
 
 class Taking {
  public:
@@ -35,12 +35,14 @@ class Taking {
     bool linked = false;                    // and it gets what is new
     const OutsideRecord* record = nullptr;  // the log's
     bool serves = false;                    // this node is primary
+    bool owns = false;                      // the log has the slots
+    bool replaced = false;                  // another primary there has them
   };
   struct Wish {  // what is to be done next
     enum class Write : std::uint8_t { nothing, record, slots, erase };
-    Write write = Write::nothing;
-    OutsideCommands ask{};  // of the primary outside
-    bool offset = false;    // a fresh one is wanted
+    Write write = Write::nothing;  // record and slots: with what()
+    OutsideCommands ask{};         // of the primary outside
+    bool offset = false;           // a fresh one is wanted
     Instant next = Instant::never();
   };
 
@@ -59,6 +61,9 @@ class Taking {
   bool may_lack_writes() const { return lacks_; }
   // Nobody can write there any more, and all of it is here: this server need not wait for the log to be promoted.
   bool has_all() const { return has_all_; }
+  bool was_held() const { return was_held_; }  // by this very machine
+  // Nobody can read there either. Until then, or until the log says so, this server serves nothing.
+  bool has_closed() const { return what_.taken; }
 
  private:
   enum class Phase : std::uint8_t {
@@ -68,22 +73,37 @@ class Taking {
     holding,
     catching_up,
     held,
-    deleting,
-    finding_out,  // whether the slots were deleted: nobody here knows
+    barring,
+    confirming,
+    finding_out,  // what has happened there: nobody here knows
     asking,
     finishing,
     claiming,
     closing,
     ending,
+    closed,
+    recording,
     releasing,
     unpausing,
     erasing,
     forgetting
   };
+  enum class Bar : std::uint8_t {  // why nobody can write there
+    // One without end. Clients see no error, and its map of the slots stays whole until it is closed: libraries fail on a gap.
+    pause,
+    deletion,  // of its slots: in a cluster of this module, where that binds its replicas as well
+    death
+  };
   bool aim_at(std::string_view replication);  // false: it tells no primary's offset
   bool is_there(const Sight& sight) const;
-  void on_held(const OutsideAnswer& answer);
-  void on_deleted(Instant now, const OutsideAnswer& answer);
+  void begin(const OutsideRecord& what);
+  void rest();
+  void finish(Instant now, Bar bar);
+  void finish_without(Instant now);
+  void on_held(Instant now, const OutsideAnswer& answer);
+  void on_barred(Instant now, const OutsideAnswer& answer);
+  void on_closed(Instant now, const OutsideAnswer& answer);
+  void on_silence(Instant now, const OutsideAnswer& answer);
   void on_found_out(Instant now, const OutsideAnswer& answer);
   void fail(std::string trouble, Phase next);
   bool has_all_of_the_dead(Instant now, const OutsideAnswer& answer) const;
@@ -95,7 +115,10 @@ class Taking {
   std::uint64_t target_ = 0;    // all that was acknowledged there is before that,
   std::string target_history_;  // of this; empty: whatever is here has to do
   Instant paused_at_ = Instant::long_ago(), next_{};
-  bool plain_ = false;  // the server there has no cluster
+  Bar bar_ = Bar::pause;
+  bool plain_ = false, module_ = false;   // the server there has no cluster; it runs this module
+  bool owns_ = false, replaced_ = false;  // as seen last
+  bool lifts_ = false;                    // a pause without end may have to be taken back
   bool was_held_ = false, force_ = false, stops_ = false, lacks_ = false, has_all_ = false;
   std::string trouble_;
 };

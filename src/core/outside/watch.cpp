@@ -16,18 +16,29 @@ constexpr std::size_t servers_max = 1'000;  // of whatever the other side tells
 
 using Commands = std::vector<std::vector<std::string>>;
 
-// Of a server that runs this module CLUSTER INFO says more.
-const Commands who = {{"CLUSTER", "MYID"}, {"CLUSTER", "INFO"}};
-const Commands all = {{"CLUSTER", "MYID"},   {"CLUSTER", "INFO"},  {"CLUSTER", "SLOTS"},
-                      {"CLUSTER", "SHARDS"}, {"CLUSTER", "NODES"}, {"INFO", "replication"}};
+// A server of a set refuses CLUSTER as a plain one does.
+const Commands who = {{"INFO", "replication", "swim"},
+                      {"CLUSTER", "INFO"},
+                      {"CONFIG", "GET", "swim.follow"},
+                      {"CLUSTER", "MYID"}};
+const Commands all = {
+    who[0], who[1], who[2], who[3], {"CLUSTER", "SLOTS"}, {"CLUSTER", "SHARDS"}, {"CLUSTER", "NODES"}};
+constexpr std::size_t info_at = 0, cluster_at = 1, setting_at = 2, id_at = 3, map_at = 4, shards_at = 5,
+                      nodes_at = 6;
 const Commands replication = {{"INFO", "replication"}};
+const Commands replication_and_sentinels = {replication[0], {"PUBSUB", "NUMSUB", "__sentinel__:hello"}};
 
-bool runs_module(std::string_view info) { return !info_value(info, "swim_primary_here").empty(); }
+std::uint64_t subscribers_in(const Reply& reply) {
+  const auto entries = entries_of(reply);
+  const auto* count = entries.empty() ? nullptr : std::get_if<std::int64_t>(&entries.front().second->value);
+  return count == nullptr || *count < 0 ? 0 : static_cast<std::uint64_t>(*count);
+}
 
 }  // namespace
 
 void OutsideWatch::begin(const std::vector<ServerAddress>& named) {
   phase_ = Phase::sources;
+  named_ = named;
   next_picture_.reset();
   asked_plain_.reset();
   sources_.clear();
@@ -62,7 +73,8 @@ std::vector<OutsideQuestion> OutsideWatch::step(Instant now, const std::vector<S
     } else if (phase_ == Phase::primaries) {
       phase_ = Phase::servers;
       for (std::size_t i = 0; next_picture_ && i < next_picture_->shards.size(); ++i)
-        ask(Asked::primary, next_picture_->shards[i].primary, replication, i);
+        ask(Asked::primary, next_picture_->shards[i].primary,
+            next_picture_->nodes.empty() ? replication_and_sentinels : replication, i);
     } else if (strangers_.empty()) {
       finish(now);
     } else {
@@ -88,12 +100,17 @@ bool OutsideWatch::on_answer(Instant, const OutsideAnswer& answer) {
   const auto& [what, at, shard] = asked.mapped();
   switch (what) {
     case Asked::source: on_source(at, answer); break;
-    case Asked::server: note_companion(at, answer); break;
+    case Asked::server:
+      if (!note_companion(at, answer) && answer.all(who.size()) && next_picture_ &&
+          next_picture_->nodes.empty())
+        next_picture_->replicas.push_back(at.text());
+      break;
     case Asked::primary: {
       if (!next_picture_ || shard >= next_picture_->shards.size()) break;
       auto& told = next_picture_->shards[shard];
       told.ip = answer.ip;
-      if (!answer.all(1) || !add_replication(told, reply_text(answer.replies.front()))) break;
+      if (answer.replies.empty() || !add_replication(told, reply_text(answer.replies.front()))) break;
+      next_picture_->sentinels = subscribers_in(answer.replies.back());
       for (const auto& follower : told.followers) {
         const bool known = std::ranges::any_of(
             companions_, [&](const auto& companion) { return companion.second == follower.at; });
@@ -104,18 +121,39 @@ bool OutsideWatch::on_answer(Instant, const OutsideAnswer& answer) {
   return true;
 }
 
-// A server of this module's that has no place yet, or shows another cluster's.
+// Who may not be asked counts as such: a server that joins by mistake takes nobody's slots away.
+bool OutsideWatch::is_configured_alike(const OutsideAnswer& answer) const {
+  const auto& reply = answer.replies[setting_at];
+  const auto* value = value_of(reply, who[setting_at].back());
+  return value == nullptr ? !reply_error(reply).empty() : names_the_same(reply_text(*value), named_);
+}
+
+// A server of this module's that has no place yet, or shows another cluster's, or is of this server's set.
 bool OutsideWatch::note_companion(const ServerAddress& at, const OutsideAnswer& answer) {
   if (answer.replies.size() < who.size()) return false;
-  const auto info = reply_text(answer.replies[1]);
-  const auto id = NodeId::parse(reply_text(answer.replies[0]));
-  if (!runs_module(info) || !id) return false;
-  if (*id == self_) return true;
-  const bool settled =
-      info_value(info, "swim_follows").empty() && info_value(info, "cluster_slots_assigned") == "16384";
-  if (!settled && companions_.size() < servers_max)
+  const auto info = reply_text(answer.replies[info_at]), cluster = reply_text(answer.replies[cluster_at]);
+  if (!runs_module(info)) return false;
+  const auto id = node_in(info) ? node_in(info) : NodeId::parse(reply_text(answer.replies[id_at]));
+  if (!id || *id == self_) return true;
+  const bool waits = is_configured_alike(answer) && info_value(cluster, "cluster_slots_assigned") != "16384";
+  const auto followed = info_value(cluster, "swim_follows");
+  // A member of another cluster that has kept its own swim.follow says "nobody-yet" for a moment at each start.
+  const bool follows = !followed.empty() && (followed != "nobody-yet" || is_configured_alike(answer));
+  if ((waits || follows) && companions_.size() < servers_max)
     companions_[*id] = {answer.ip.empty() ? at.host : answer.ip, at.port};
-  return !settled;
+  return waits || follows;
+}
+
+// Slots that nobody has there any more are on their way here. Clients must not be told a map with a gap meanwhile.
+void OutsideWatch::keep_vanished(OutsidePicture& next) const {
+  if (!picture_) return;
+  for (auto shard : picture_->shards) {
+    const auto succeeds = [&](const auto& other) {
+      return other.id == shard.id || (other.slots & shard.slots).any();
+    };
+    shard.answers = false;
+    if (std::ranges::none_of(next.shards, succeeds)) next.shards.push_back(std::move(shard));
+  }
 }
 
 // A server without a cluster: its primary has all slots, and is the only shard.
@@ -146,23 +184,31 @@ void OutsideWatch::on_source(const ServerAddress& at, const OutsideAnswer& answe
     return;
   }
   if (note_companion(at, answer)) return;
-  if (is_plain(answer.replies[0])) return on_plain_source(at, reply_text(answer.replies.back()));
+  const auto info = reply_text(answer.replies[info_at]);
+  if (is_plain(answer.replies[cluster_at])) {
+    if (!runs_module(info)) return on_plain_source(at, info);
+    trouble_ = at.text() +
+               " is of a set, which cannot be followed: to join it, name the same servers as its swim.follow";
+    return;
+  }
   for (const auto& reply : answer.replies) {
-    if (reply_error(reply).empty()) continue;
+    if (reply_error(reply).empty() || &reply == &answer.replies[setting_at]) continue;
     trouble_ = at.text() + ": " + std::string(reply_error(reply));
     return;
   }
-  auto shards = outside_shards(answer.replies[2], at);
+  auto shards = outside_shards(answer.replies[map_at], at);
   if (!shards || shards->empty()) {
     trouble_ = at.text() + " knows of no slots";
     return;
   }
   OutsidePicture picture;
   picture.shards = std::move(*shards);
-  picture.all = answer.replies[3];
+  picture.all = answer.replies[shards_at];
   picture.ports = outside_ports(picture.all);
-  picture.nodes = reply_text(answer.replies[4]);
-  picture.home = runs_module(reply_text(answer.replies[1]));
+  picture.nodes = reply_text(answer.replies[nodes_at]);
+  picture.of_module = runs_module(info);
+  picture.home = picture.of_module && is_configured_alike(answer);
+  keep_vanished(picture);
   source_ = at;
   next_picture_ = std::move(picture);
 }

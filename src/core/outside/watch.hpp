@@ -1,6 +1,7 @@
 // Looks around in the other cluster, once a second: whoever is named in swim.follow, or was found there, tells its shards, and
 // each of their primaries its history and who follows it. Servers that run this module and wait for a place as this one does are
-// its companions. A machine without I/O: questions go out, answers come in.
+// its companions. A cluster of this module is home if its swim.follow names the same servers, else it is followed like any other.
+// A machine without I/O: questions go out, answers come in.
 #pragma once
 
 #include <cstdint>
@@ -44,6 +45,8 @@ class OutsideWatch {
   void on_source(const ServerAddress& at, const OutsideAnswer& answer);
   void on_plain_source(const ServerAddress& at, std::string_view info);
   bool note_companion(const ServerAddress& at, const OutsideAnswer& answer);
+  bool is_configured_alike(const OutsideAnswer& answer) const;
+  void keep_vanished(OutsidePicture& next) const;
   void finish(Instant now);
 
   std::optional<OutsidePicture> picture_, next_picture_;
@@ -53,6 +56,7 @@ class OutsideWatch {
   std::map<std::uint64_t, Open> open_;
   std::optional<ServerAddress> source_;       // who told last
   std::optional<ServerAddress> asked_plain_;  // a primary that its replica named, in this round
+  std::vector<ServerAddress> named_;
   NodeId self_;
   std::string trouble_;
   Instant next_round_{};

@@ -56,12 +56,9 @@ struct Primary {
       if (said == "CLIENT UNPAUSE") paused = false;
       const bool tries = command.back() == "0";
       if (said == "CLUSTER DELSLOTSRANGE" && !tries) has.reset();
-      if (said == "CONFIG SET" && command[2] == "min-replicas-max-lag") has.reset();
+      if (plain && said == "CONFIG SET" && command[2] == "min-replicas-max-lag") has.reset();
       if (plain && command[0] == "CLUSTER") {
         answer.replies.push_back(Reply::error("ERR This instance has cluster support disabled"));
-      } else if (said == "CONFIG GET") {
-        answer.replies.push_back(
-            {Reply::Array{Reply::bulk(command[2]), Reply::bulk(has.any() ? "0" : "1000000000")}});
       } else if (said == "CLUSTER NODES") {
         answer.replies.push_back(Reply::bulk(
             line(id_a, 1, "myself,master", " " + slots_text(has, 9) + (open ? " [3->-b]" : "")) + beside));
@@ -92,14 +89,16 @@ struct Follower {
   void run(int steps = 40) {
     for (int i = 0; i < steps; ++i) {
       now = now + milliseconds(1);
-      const auto wish = taking.step({now, offset, history, linked, record ? &*record : nullptr, serves});
+      const auto wish =
+          taking.step({now, offset, history, linked, record ? &*record : nullptr, serves, owned.any()});
       if (wish.write != Write::nothing) {
         if (log_answers && wish.write == Write::record) record = taking.what();
         if (log_answers && wish.write == Write::erase) record.reset();
         if (log_answers && wish.write == Write::slots) {
           owned = taking.what().slots;
-          record->taken = serves = true;
+          record = taking.what();
         }
+        serves = record && record->taken;
         taking.on_written(log_answers);
       }
       if (!wish.ask.empty()) taking.on_answer(now, primary.answer(wish.ask));
@@ -220,7 +219,7 @@ TEST_CASE("a takeover goes as far as it is told, and no slot has two owners") {
   CHECK(f.nobody_or_one());
   CHECK(f.record->taken);
   CHECK(f.taking.idle());
-  CHECK(f.primary.heard.back() == "CLIENT KILL");
+  CHECK(f.primary.heard.back() == "QUIT ");
 }
 
 TEST_CASE("what cannot go on is taken back") {
@@ -267,7 +266,8 @@ TEST_CASE("whoever finds a takeover in the log ends it on one side") {
     f.primary.offset = 520;
     f.taking = {};
     f.run();
-    CHECK(f.owned.none());  // until all is here
+    CHECK_FALSE(f.taking.was_held());  // nobody is told that writes are paused
+    CHECK(f.owned.none());             // until all is here
     f.offset = 520;
     f.run();
     CHECK(f.owned == slots(0, 99));
@@ -337,10 +337,10 @@ TEST_CASE("a primary without a cluster writes nothing any more, and that is foun
   CHECK(f.nobody_or_one());
   Follower late;
   late.primary.plain = true;
-  late.primary.has.reset();
+  late.owned = slots(0, 99);
   late.record = OutsideRecord{false, {"10.0.0.1", 1}, slots(0, 99)};
   late.run();
-  CHECK(late.owned == slots(0, 99));
+  CHECK((late.serves && late.nobody_or_one()));
 }
 
 TEST_CASE("without a cluster there, a replica names the primary, which has all slots") {
@@ -352,7 +352,7 @@ TEST_CASE("without a cluster there, a replica names the primary, which has all s
       OutsideAnswer answer{question.number, {}, "", false};
       answer.replies.assign(question.commands.size(),
                             Reply::error("ERR This instance has cluster support disabled"));
-      answer.replies.back() =
+      answer.replies.front() =
           Reply::bulk(question.to.host == "replica" ? "role:slave\r\nmaster_host:first\r\nmaster_port:7\r\n"
                                                     : "role:master\r\nmaster_replid:h\r\n");
       watch.on_answer(now, answer);
@@ -368,7 +368,7 @@ TEST_CASE("the other cluster is found through any of its servers, and companions
   Instant now{seconds(100).ns};
   std::uint64_t number = 0;
   const auto self = *NodeId::parse(id_b), other = *NodeId::parse(std::string(40, 'c'));
-  const std::string module = "swim_primary_here:0\r\ncluster_slots_assigned:0\r\n";
+  const std::string module = "swim_follows:there:1\r\ncluster_slots_assigned:0\r\n";
   std::vector<std::string> asked;
   for (int i = 0; i < 20 && watch.rounds() == 0; ++i) {
     for (const auto& question :
@@ -379,7 +379,8 @@ TEST_CASE("the other cluster is found through any of its servers, and companions
       if (host == "gone") answer.error = "Connection refused";
       if (host == "self" || host == "companion") {
         answer.replies.assign(question.commands.size(), Reply::ok());
-        answer.replies[0] = Reply::bulk((host == "self" ? self : other).hex());
+        answer.replies[0] = Reply::bulk("swim_role:none\r\n");
+        answer.replies[3] = Reply::bulk((host == "self" ? self : other).hex());
         answer.replies[1] = Reply::bulk(module);
       }
       if (host == "there" && question.commands.size() == 1) {
@@ -387,12 +388,13 @@ TEST_CASE("the other cluster is found through any of its servers, and companions
             Reply::bulk("role:master\r\nmaster_replid:h\r\nslave0:ip=late,port=1,offset=1\r\n")};
       } else if (host == "there") {
         answer.replies = {
-            Reply::bulk(id_a),
+            Reply::bulk("role:master\r\n"),
             Reply::bulk("cluster_state:ok\r\n"),
+            {Reply::Array{}},
+            Reply::bulk(id_a),
             parsed("*1\r\n*3\r\n:0\r\n:5\r\n*3\r\n$5\r\nthere\r\n:1\r\n$40\r\n" + id_a + "\r\n"),
             {Reply::Array{}},
-            Reply::bulk("nodes"),
-            Reply::bulk("role:master\r\n")};
+            Reply::bulk("nodes")};
       }
       CHECK(watch.on_answer(now, answer));
       CHECK_FALSE(watch.on_answer(now, answer));
@@ -404,6 +406,13 @@ TEST_CASE("the other cluster is found through any of its servers, and companions
   CHECK(watch.companions() == std::map<NodeId, ServerAddress>{{other, {"companion", 1}}});
   CHECK(asked == std::vector<std::string>{"self", "gone", "companion", "there", "there", "late"});
   CHECK(watch.step(now, {}, self, number).empty());  // it rests
+}
+
+TEST_CASE("two values of swim.follow are the same whatever their order and form") {
+  const std::vector<ServerAddress> named = {{"a", 1}, {"::1", 2}};
+  CHECK(names_the_same("[::1]:2, a:1", named));
+  for (const char* other : {"", "a:1", "a:1,[::1]:3", "a:1 [::1]:2 b:1"})
+    CHECK_FALSE(names_the_same(other, named));
 }
 
 TEST_CASE("clients of slots that nobody has here are answered as a replica there would") {
