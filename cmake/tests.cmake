@@ -66,6 +66,9 @@ set_tests_properties(scenarios PROPERTIES LABELS scenarios TIMEOUT 600)
 if(VSWIM_MUTATIONS)
   add_test(NAME scenario_claims COMMAND $<TARGET_FILE:simulate> scenario --claims ${scenarios})
   set_tests_properties(scenario_claims PROPERTIES LABELS scenarios TIMEOUT 600)
+  # For tools/mutations: all of unit_core would take minutes to compile.
+  vswim_program(unit_taking ${PROJECT_SOURCE_DIR}/tests/unit/core/test_outside_model.cpp
+                ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
 endif()
 
 # Folders that are only ever their own: registered when they bring a CMakeLists.txt.
