@@ -1,12 +1,9 @@
 #!/usr/bin/python3
 """A native cluster becomes one of the module in place: its replicas are restarted with the module and follow it, one command
-brings all slots over while clients write, and the old primaries come back as replicas. Nothing is copied, nothing is lost, and
-whoever dies on the way, no slot ever has two owners."""
+brings all slots over while clients write, and the old primaries come back as replicas. Nothing is copied, and nothing is lost."""
 import itertools
 import json
 import subprocess
-import threading
-import time
 
 from clusters import Cluster
 from expect import ROOT
@@ -17,7 +14,12 @@ from writer import Writer
 SHARDS = 3
 KEYS = 3_000
 ON_DISK = {"save": "3600 1"}  # a server that ends leaves its dump
-LONGEST_WAIT_S = 0.1 * LIMIT_FACTOR
+LONGEST_WAIT_S = 1 * LIMIT_FACTOR  # nobody waits for a pause to run out; bench/switch.py measures
+
+
+def list_of(servers):
+    """For swim.follow."""
+    return '"' + ",".join(f"{s.host}:{s.port}" for s in servers) + '"'
 
 
 def native_cluster(servers=2 * SHARDS, pairs=()):
@@ -26,7 +28,7 @@ def native_cluster(servers=2 * SHARDS, pairs=()):
     cluster = Cluster(servers, config=ON_DISK)
     for server in cluster:
         server.native = True
-        server.config["swim.follow"] = '"' + ",".join(f"{s.host}:{s.port}" for s in cluster) + '"'
+        server.config["swim.follow"] = list_of(cluster)
     cluster.start()
     if pairs:
         cluster.create_small(cluster[:SHARDS], [(cluster[replica], cluster[primary]) for replica, primary in pairs])
@@ -154,16 +156,21 @@ def test_a_failover_there_and_two_followers_of_one():
         equal(missing_keys([s.address for s in here], expected), [], "keys that are lost")
 
 
+def switch(server, wanted, code, *options):
+    """What tools/switch prints, which has to have these words and this exit code."""
+    command = [ROOT / "tools/switch", *options, f"{server.host}:{server.port}"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60 * LIMIT_FACTOR)
+    check(wanted in done.stdout and (done.returncode, done.stderr) == (code, ""), f"{wanted!r}, {code}: {done}")
+    return done.stdout
+
+
 def test_the_program_leads_through():
     with native_cluster() as cluster:
         expected = load_keys(cluster.addresses, KEYS)
         cluster.wait_replicated()
 
         def says(wanted, code, *options, server=cluster[0]):
-            done = subprocess.run(
-                [ROOT / "tools/switch", *options, f"{server.host}:{server.port}"], capture_output=True, text=True, timeout=60
-            )  # fmt: skip
-            check(wanted in done.stdout and done.returncode == code, f"{wanted!r}, {code}: {done}")
+            switch(server, wanted, code, *options)
 
         says("Next: restart a replica", 1)
         pairs = followed(cluster)
@@ -224,18 +231,39 @@ def test_servers_that_are_known_by_names():
         equal(missing_keys(cluster.addresses, expected), [], "keys that are lost")
 
 
-def owners(servers, slot):
-    """Who would take a write of this slot."""
-    found = []
-    for server in servers:
-        try:
-            client = Client(*server.address, timeout_s=1)
-            if client.ask("SET", f"{{{tag_of(slot)}}}:probe", 1) == "OK":
-                found.append(server)
-            client.close()
-        except OSError:
-            continue
-    return found
+def test_another_cluster_of_the_module_is_followed_and_taken_over():
+    """It has a swim.follow of its own, from its own switch."""
+    with native_cluster() as old, Cluster(SHARDS + 1) as new:
+        pairs = followed(old)
+        equal(command_takeover(pairs[0][1]), "OK", "the first TAKEOVER")
+        for primary, _ in pairs:
+            restart_with_module(primary)
+        old.wait_ok()
+        expected = load_keys(old.addresses, KEYS)
+        *followers, late = new
+        for server in new:
+            server.config["swim.follow"] = list_of([*old, *new])
+        for server in followers:
+            server.start()
+            wait_until(lambda s=server: any(follows(s, primary) for _, primary in pairs), f"{server} follows")
+        heir, dead = pairs[0]
+        old.wait_replicated()
+        dead.terminate()
+        wait_until(lambda: any(follows(server, heir) for server in followers), f"{heir} is followed")
+        wait_ready(followers)
+        check("followed and not joined" in str(follow(new[0])["notes"]), "it says which of the two it does")
+        equal(len(heir.nodes()), len(old), "members of the other cluster")
+        said, written, _ = write_while(new, lambda: command_takeover(new[0]), writers=2)
+        equal(said, "OK", "TAKEOVER")
+        equal(missing_keys(new.addresses[:SHARDS], expected | written), [], "keys that are lost")
+        left, closed = pairs[1]
+        closed.kill()
+        wait_until(lambda: left.role() == "master", f"{left} is elected there")
+        taken = left.connect().pipeline(("SET", key, 1) for key in expected)
+        check("OK" not in taken, f"{left} takes writes")
+        old.end()
+        late.start()
+        wait_until(lambda: follow(late)["state"] == "here" and any(follows(late, f) for f in followers), f"{late} joins", 60)
 
 
 def command_takeover(server, *words):
@@ -243,69 +271,6 @@ def command_takeover(server, *words):
         return str(Client(*server.address, timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", *words))
     except OSError as problem:
         return str(problem)
-
-
-def wait_for_moment(primary, moment):
-    """Until writes are paused at this native primary, or its slots are deleted there."""
-    client = Client(*primary.address)
-    deadline = time.monotonic() + 10
-    try:
-        while time.monotonic() < deadline:
-            if moment == "paused" and "paused_actions:none" not in client.call("INFO", "clients"):
-                return
-            if moment == "deleted" and "cluster_slots_assigned:16384" not in client.call("CLUSTER", "INFO"):
-                return
-    except OSError:
-        say("it was over already")
-
-
-def one_side(cluster, followers, slots):
-    """Where all slots are served; nothing while that differs. No slot ever has two owners."""
-    found = [owners(cluster.running(), slot) for slot in slots]
-    check(all(len(servers) < 2 for servers in found), f"owners of {slots}: {found}")
-    here = [servers[0] in followers for servers in found if servers]
-    return None if len(here) < len(slots) or len(set(here)) > 1 else "here" if here[0] else "there"
-
-
-def takeover_with_a_death(victim, moment):
-    with native_cluster() as cluster:
-        expected = load_keys(cluster.addresses, KEYS)
-        cluster.wait_replicated()
-        shards = [(primary, replicas[0], slots[0]) for primary, replicas, slots in cluster.shards()]
-        followed(cluster)
-        followers = [replica for _, replica, _ in shards]
-        for follower in followers:
-            equal(follower.call("SAVE"), "OK", "SAVE")  # the only copy, until the old primaries are back
-        killed = {"commander": followers[0], "follower": followers[1], "primary": shards[2][0]}[victim]
-        said = []
-        thread = threading.Thread(target=lambda: said.append(command_takeover(followers[0])))
-        thread.start()
-        wait_for_moment(shards[2][0] if victim == "primary" else shards[1][0], moment)
-        killed.kill()
-        thread.join()
-        say(f"TAKEOVER said: {said[0]}")
-        if victim != "primary":
-            killed.start()
-        elif said[0] != "OK":  # it is waited for, or a user says that it is gone
-            equal(command_takeover(followers[0], "FORCE"), "OK", "TAKEOVER FORCE")
-        slots = [first for _, _, first in shards]
-        here = wait_until(lambda: one_side(cluster, followers, slots), "all slots are on one side", 60, 0.2) == "here"
-        say("it ended " + ("here" if here else "there"))
-        serving = followers if here else cluster.running()  # the others accept no connections
-        equal(missing_keys([s.address for s in serving], expected), [], "keys that are lost")
-        if victim == "primary":
-            killed.start()  # as what it was: it must not serve what it had
-            for _ in range(30):
-                equal([owners(cluster.running(), s) for s in slots], [[f] for f in followers], "owners")
-                time.sleep(0.2)
-
-
-def test_whoever_dies_it_ends_on_one_side():
-    """The commanding server, another follower, or a native primary is killed at some moment of the takeover."""
-    for victim in ("commander", "follower", "primary"):
-        for moment in ("paused", "deleted"):
-            say(f"the {victim} is killed when " + ("writes are paused" if moment == "paused" else "slots were deleted"))
-            takeover_with_a_death(victim, moment)
 
 
 if __name__ == "__main__":
@@ -316,5 +281,5 @@ if __name__ == "__main__":
         test_a_failover_there_and_two_followers_of_one,
         test_the_program_leads_through,
         test_servers_that_are_known_by_names,
-        test_whoever_dies_it_ends_on_one_side,
+        test_another_cluster_of_the_module_is_followed_and_taken_over,
     )

@@ -1,34 +1,18 @@
 #!/usr/bin/python3
 """A plain primary with a replica becomes a cluster of one shard in place, and a cluster of the module a native one again: native
 servers follow the module's primaries like replicas, and take over when these hold their writes."""
-import subprocess
-
-from expect import ROOT
-from harness import NATIVE, Cluster, Skipped, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
-from test_follow import followed, follows, native_cluster, restart_with_module, served_here, syncs, wait_ready, write_while
+from harness import NATIVE, Cluster, Skipped, Writer, equal, load_keys, main, missing_keys, say, wait_until
+from test_follow import followed, follows, native_cluster, restart_with_module, served_here, switch, syncs
+from test_follow import wait_ready, write_while
 
 KEYS = 3_000
 # A ping that only one of two servers has would let them copy everything.
 ON_DISK = {"save": "3600 1", "repl-ping-replica-period": 3600, "repl-timeout": 7200}
 PAUSE_MS = 600_000
-# What an operator types. A native server finds there who it is, whom it follows, and where.
-REPLICA_STAYS = """
-valkey-cli -p $REPLICA CLUSTER NODES |
-  awk 'NF { $2 = $2 ($2 ~ /,/ ? "," : ",,") "shard-id=" ($4 == "-" ? $1 : $4); print }' > nodes.new
-echo 'vars currentEpoch 0 lastVoteEpoch 0' >> nodes.new
-"""
-PRIMARY_BECOMES_REPLICA = """
-new=$(valkey-cli -p $REPLICA CLUSTER MYID)
-sed -E "s/myself,//; /:$PRIMARY@/ s/ [a-z,?]+ [-0-9a-f]+ / myself,slave $new /" ../$NAME/nodes.conf > nodes.new
-"""
 
 
-def typed(lines, server, **names):
-    """In the server's folder."""
-    paths = {"PATH": f"{server.program('valkey-cli').rpartition('/')[0]}:/usr/bin:/bin"}
-    environment = paths | {name.upper(): str(value) for name, value in names.items()}
-    done = subprocess.run(["sh", "-ec", lines], cwd=server.folder, env=environment, capture_output=True, text=True, check=False)
-    equal((done.returncode, done.stderr), (0, ""), f"what was typed for {server}")
+def write_nodes(server, asked):
+    (server.folder / "nodes.new").write_text(switch(asked, "myself,slave", 0, "--nodes-conf", f"{server.host}:{server.port}"))
 
 
 def start_natively(server, more):
@@ -46,21 +30,6 @@ def has_all(replica, primary):
     return replica.replication()["slave_repl_offset"] == primary.replication()["master_repl_offset"]
 
 
-def native_again(pairs):
-    """The replicas are native by now, and follow: they become primaries, and nobody has two."""
-    for primary, _ in pairs:
-        primary.call("CLIENT", "PAUSE", PAUSE_MS, "WRITE")
-    for primary, replica in pairs:
-        wait_until(lambda p=primary, r=replica: has_all(r, p), f"{replica} has all", every_s=0.002)
-    for _, replica in pairs:
-        equal(replica.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK", "TAKEOVER")
-    for primary, _ in pairs:  # its clients find the new one at other addresses
-        equal(primary.call("CONFIG", "SET", "port", 0), "OK", "it takes no connections any more")
-        primary.call("CLIENT", "KILL", "TYPE", "normal")
-    for primary, _ in pairs:
-        primary.terminate()
-
-
 def shards_told(server):
     """The ports of each shard's servers."""
     told = [dict(zip(shard[::2], shard[1::2]))["nodes"] for shard in server.call("CLUSTER", "SHARDS")]
@@ -70,7 +39,8 @@ def shards_told(server):
 def replicas_go_first(pairs):
     full = [syncs(primary)[0] for primary, _ in pairs]
     for primary, replica in pairs:
-        typed(REPLICA_STAYS, replica, replica=replica.port)
+        switch(primary, "nothing has changed: first restart a replica", 2, "--back", "--takeover")
+        write_nodes(replica, primary)
         start_natively(replica, {"cluster-node-timeout": PAUSE_MS})
         wait_until(lambda p=primary, r=replica: follows(r, p), f"{replica} follows {primary}")
     equal([syncs(primary)[0] for primary, _ in pairs], full, "full synchronizations of the module's primaries")
@@ -91,16 +61,17 @@ def test_there_and_back():
         pairs = [(primary, replicas[0]) for primary, replicas, _ in cluster.shards()]
         _, written, _ = write_while(cluster, lambda: replicas_go_first(pairs))
         expected |= written
-        _, written, _ = write_while(cluster, lambda: native_again(pairs))
+        switch(cluster[0], "Next: hand the slots back", 1, "--back")
+        _, written, _ = write_while(cluster, lambda: switch(cluster[0], "restart an old primary", 1, "--back", "--takeover"))
         expected |= written
         for primary, replica in pairs:
-            primary.wait_exit()
-            typed(PRIMARY_BECOMES_REPLICA, primary, primary=primary.port, replica=replica.port, name=replica.name)
+            write_nodes(primary, replica)
             start_natively(primary, {"cluster-node-timeout": 2000})
             wait_until(lambda p=primary, r=replica: follows(p, r), f"{primary} follows {replica}", 60)
             replica.call("CONFIG", "SET", "cluster-node-timeout", 2000)
             equal(syncs(replica)[0], 0, f"full synchronizations of {replica}")
         cluster.wait_ok()
+        switch(cluster[0], "Done", 0, "--back")
         shards = {frozenset((primary.port, replica.port)) for primary, replica in pairs}
         wait_until(lambda: all(shards_told(server) == shards for server in cluster), "CLUSTER SHARDS is the same everywhere")
         equal(missing_keys(cluster.addresses, expected), [], "keys that are lost")
@@ -183,10 +154,8 @@ def test_keys_in_other_databases_are_named_before_a_restart():
         client = pair[0].connect()
         client.pipeline([("SELECT", 3), ("SET", "elsewhere", 1)])
         client.close()
-        command = [ROOT / "tools/switch", f"{pair[0].host}:{pair[0].port}"]
-        done = subprocess.run(command, capture_output=True, text=True, check=False)
-        equal((done.returncode, done.stderr), (2, ""), f"something stands in the way; it said {done.stdout}")
-        check("db3" in done.stdout, f"the database is named: {done.stdout}")
+        switch(pair[0], "keys in db3", 2)
+        switch(pair[0], "swim.slots no", 1, "--set")
 
 
 if __name__ == "__main__":

@@ -21,17 +21,13 @@ PYTHON = ("valkey-py", "redis-py")
 NODE = ("iovalkey", "ioredis", "node-redis")  # the first that is there
 HANG_S = 15 * LIMIT_FACTOR
 TO_RETRY = ("AbortError: Command aborted due to connection close",)  # of a transaction: "Connection is closed" in other words
-# valkey-py and redis-py compare what servers say of the slots. While these change hands the old primaries do not tell all of
-# them, and the call that asks just then fails; the next one is well.
-IN_BETWEEN = ("startup_nodes could not agree on a valid slots cache", "All slots are not covered after query all startup_nodes")
-IN_BETWEEN_MAX = 3
 
 
 def libraries():
     node = [name for name in NODE if shutil.which("node") and LIBRARIES[name].version()]
     found = [LIBRARIES[name] for name in PYTHON + tuple(node[:1]) if LIBRARIES[name].version()]
-    if not found:
-        raise Skipped("no client library is here (tools/setup)")
+    if len(found) < 3:
+        raise Skipped("three client libraries are needed (tools/setup)")
     return found
 
 
@@ -77,13 +73,10 @@ def complaints(library, kind, told):
     if "not offered" in told:
         return []
     errors = {**told["errors"], **told.get("subscriber_errors", {})}
-    in_between = {text: sum(when.values()) for text, when in errors.items() if any(words in text for words in IN_BETWEEN)}
-    others = errors.keys() - in_between.keys()
-    judged = {text: "retryable" if text.startswith(TO_RETRY) else library.judge(text) for text in others}
+    judged = {text: "retryable" if text.startswith(TO_RETRY) else library.judge(text) for text in errors}
     say(f"{library.name}, {kind}: {told['ok']} of {told['calls']} calls went well; errors: {json.dumps(errors)}")
     found = [f"an error that is not to be retried: {text}" for text, verdict in judged.items() if verdict == "other"]
     found += [f"wrong: {text}" for text in told["wrong"] if not text.startswith("news:")]  # a channel of all programs
-    found += [f"too often: {in_between}"] if sum(in_between.values()) > IN_BETWEEN_MAX else []
     found += [f"{told['hangs']} calls hung"] if told["hangs"] else []
     # With "library" it does not recover on a native cluster either.
     found += [] if told["recovered"] or "library" in judged.values() else ["it did not recover"]

@@ -11,7 +11,7 @@ from processes import take_ports
 from resp import Client, tag_of
 from servers import Server
 from test_addresses import certificates, has_tls
-from test_follow import follow, restart_with_module, wait_ready
+from test_follow import follow, restart_with_module, switch, wait_ready
 
 SHARDS = 3
 KEYS = 1_000
@@ -150,14 +150,14 @@ def test_tls_alone():
     if NATIVE:
         raise Skipped("from a native cluster to the module")
     cluster = Cluster(0)
-    ca, certificate, key = certificates(cluster.folder)
+    ca, certificate, key_file = certificates(cluster.folder)
     cluster.servers = [SecureServer(cluster.folder, f"n{i}", native=True) for i in range(2 * SHARDS)]
     if not has_tls(cluster[0]):
         raise Skipped("this server was built without TLS")
     for server in cluster:
         server.config = {
             "save": "3600 1", "tls-replication": "yes", "tls-cluster": "yes",
-            "tls-ca-cert-file": ca, "tls-cert-file": certificate, "tls-key-file": key,
+            "tls-ca-cert-file": ca, "tls-cert-file": certificate, "tls-key-file": key_file,
             "swim.follow": '"' + ",".join(f"{s.host}:{s.port}" for s in cluster) + '"',
         }  # fmt: skip
     with cluster.start():
@@ -171,7 +171,9 @@ def test_tls_alone():
         wait_ready([replica for _, replica in pairs])
         moved = str(pairs[0][1].ask("SET", keys[pairs[1][0]], 1))
         check(moved.endswith(f" {HOST}:{pairs[1][0].port}"), f"a redirect: {moved}")
-        equal(pairs[0][1].call("SWIM.FOLLOW", "TAKEOVER"), "OK", "TAKEOVER")
+        switch(cluster[0], "certificate verify failed", 3, "--tls")
+        secure = ("--tls", "--cacert", ca, "--cert", certificate, "--key", key_file)
+        switch(cluster[0], "The slots are here.", 1, "--takeover", *secure)
         for primary, replica in pairs:
             equal(replica.call("GET", keys[primary]), "there", "GET")
             restart_with_module(primary)
