@@ -2,12 +2,13 @@
 """What a command costs: CPU time of a server's main thread, in native cluster mode and with the module, side by side.
 
 usage: bench/hot_path.py [--server 8.0,9.1] [--module FILE]... [--rounds 5] [--only GET,SET,MSET,MULTI,BLPOP,PUBLISH,EVAL]
-                         [--io-threads N] [--slow MICROSECONDS] [--waiting N] [--json FILE]
+                         [--set] [--io-threads N] [--slow MICROSECONDS] [--waiting N] [--json FILE]
   --server     versions, one after another
   --module     the build to measure ($VSWIM_MODULE or build/release/libvalkey_swim.so); several are compared in one run and
                named after their folders
   --rounds     each with new servers
   --only       these commands
+  --set        the module with swim.slots no; "native" is then a plain server, without a cluster
   --io-threads of each server; they share the other cores, and the table shows requests a second, too
   --slow       the load works so long on something else before each turn: shows how little its speed matters
   --waiting    instead of all that: the memory of each of N clients that wait in BLPOP, each for a list of its own
@@ -105,6 +106,7 @@ options.add_argument("--server", type=servers, default="8.0,9.1")
 options.add_argument("--module", type=module, action="append")
 options.add_argument("--rounds", type=positive, default=5)
 options.add_argument("--only", type=commands, default=",".join(REQUESTS))
+options.add_argument("--set", action="store_true")
 options.add_argument("--io-threads", type=positive, default=1)
 options.add_argument("--slow", type=positive, default=0)
 options.add_argument("--waiting", type=positive)
@@ -123,10 +125,10 @@ def named(modules):
 
 
 class Primaries:
-    """{name: server}, one of each kind, with all slots; they end with the block."""
+    """{name: server}, one of each kind, with all slots or, `slotless`, with none; they end with the block."""
 
-    def __init__(self, version, kinds, config=None):
-        self.version, self.kinds, self.config = version, kinds, config
+    def __init__(self, version, kinds, config=None, slotless=False):
+        self.version, self.kinds, self.config, self.slotless = version, kinds, config, slotless
 
     def __enter__(self):
         folder = new_folder()
@@ -134,8 +136,11 @@ class Primaries:
         for name, path in self.kinds.items():
             server = Server(folder, name, version=self.version, native=path is None, config=self.config)
             server.module = path
+            if self.slotless:
+                server.config |= {"cluster-enabled": "no", "swim.slots": "no"}
             self.servers[name] = server.start()
-            server.call("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
+            if path or not self.slotless:  # one server alone forms no set by itself
+                server.call("SWIM.CLUSTER" if self.slotless else "CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
         for server in self.servers.values():
             wait_until(lambda: all(server.ask("SET", key, VALUE) == "OK" for key in KEYS), f"{server} serves")
         return self.servers
@@ -168,7 +173,7 @@ def measure(chosen, version, kinds):
     with concurrent.futures.ProcessPoolExecutor(1) as load:
         for number in range(chosen.rounds):
             print(f"{version}: round {number + 1} of {chosen.rounds}", file=sys.stderr, flush=True)
-            with Primaries(version, kinds, {"io-threads": chosen.io_threads}) as primaries:
+            with Primaries(version, kinds, {"io-threads": chosen.io_threads}, chosen.set) as primaries:
                 for (name, pipeline), rounds in found.items():
                     rounds.append(requests_ns(load, primaries, name, pipeline, chosen.slow / 1e6))
     for (name, pipeline), rounds in found.items():
@@ -195,10 +200,13 @@ def show(rows, kinds):
         print(line)
 
 
+def private_bytes(pid):
+    return int(re.search(r"Private_Dirty:\s+(\d+)", pathlib.Path(f"/proc/{pid}/smaps_rollup").read_text())[1]) * 1024
+
+
 def memory(server):
     """As the server counts it, and what its process alone has; what the module allocates is in the second only."""
-    private = re.search(r"Private_Dirty:\s+(\d+)", pathlib.Path(f"/proc/{server.pid}/smaps_rollup").read_text())[1]
-    return {"used_memory": int(server.fields("INFO", "memory")["used_memory"]), "private": int(private) * 1024}
+    return {"used_memory": int(server.fields("INFO", "memory")["used_memory"]), "private": private_bytes(server.pid)}
 
 
 def waiting(server, count):
@@ -216,7 +224,7 @@ def waiting(server, count):
 
 
 def measure_waiting(chosen, version, kinds):
-    with Primaries(version, kinds, {"maxclients": chosen.waiting + 100}) as primaries:
+    with Primaries(version, kinds, {"maxclients": chosen.waiting + 100}, chosen.set) as primaries:
         bytes_each = {kind: waiting(server, chosen.waiting) for kind, server in primaries.items()}
     for name in ("used_memory", "private"):
         row = {"server": version, "memory": name, "clients": chosen.waiting}
@@ -244,7 +252,8 @@ def main():
         rows += (measure_waiting if chosen.waiting else measure)(chosen, version, kinds)
     (show_waiting if chosen.waiting else show)(rows, kinds)
     if chosen.json:
-        json.dump({"bench": "hot_path", "machine": machine(), "load_before": load, "rows": rows}, chosen.json, indent=2)
+        about = {"bench": "hot_path", "set": chosen.set, "machine": machine(), "load_before": load}
+        json.dump(about | {"rows": rows}, chosen.json, indent=2)
         chosen.json.write("\n")
 
 
