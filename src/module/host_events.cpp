@@ -18,6 +18,7 @@ void Host::apply_settings(Instant now) {
   apply_to_commands();
   core_.configure(now, settings_.for_core());
   if (node_) node_->set_advertised(settings_.announced_bus());
+  if (node_) node_->set_sentinel(settings_.for_node().sentinel);
   pump();
   security_.apply_keyring();
   security_.apply_peer_policy();

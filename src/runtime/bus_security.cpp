@@ -1,18 +1,10 @@
 #include "runtime/bus_security.hpp"
 
 #include "runtime/randomness.hpp"
+#include "runtime/sockaddr.hpp"
 #include "wire/frame.hpp"
 
 namespace vswim::runtime {
-
-namespace {
-
-bool is_loopback(const Address& address) {
-  static const auto loopback_v6 = Address::parse("::1", 0)->ip;
-  return address.is_v4() ? address.ip[12] == 127 : address.ip == loopback_v6;
-}
-
-}  // namespace
 
 seal::Key system_seed() {
   seal::Key seed;

@@ -9,6 +9,8 @@
 #include <array>
 #include <atomic>
 
+#include "runtime/apart.hpp"
+
 namespace vswim::runtime {
 
 namespace {
@@ -22,6 +24,7 @@ struct Bound {
 };
 std::array<std::atomic<Bound>, sockets_max> bus_sockets;
 std::atomic<std::size_t> bus_socket_count{0};
+std::atomic<int> connections_port{0};
 
 // 0: no such socket.
 int port_of(int socket) {
@@ -38,6 +41,10 @@ void close_all() {
     const Bound one = bus_sockets[i];
     if (one.port != 0 && port_of(one.socket) == one.port) close(one.socket);
   }
+  if (connections_port == 0) return;
+  for (int file = 0, all = places_for_files(); file < all; ++file) {
+    if (port_of(file) == connections_port) close(file);
+  }
 }
 
 }  // namespace
@@ -47,5 +54,7 @@ void close_in_children(int socket) {
   const std::size_t at = bus_socket_count++;
   if (watched == 0 && at < sockets_max) bus_sockets[at] = {socket, port_of(socket)};
 }
+
+void close_connections_in_children(int port) { connections_port = port; }
 
 }  // namespace vswim::runtime

@@ -78,14 +78,14 @@ std::size_t AddressHash::operator()(const Address& address) const noexcept {
          address.port;
 }
 
-std::string bind_error(const Address& local, const std::string& protocol, int code) {
+std::string bind_error(const Address& local, const std::string& protocol, int code, const PortUse& use) {
   const auto what = "cannot use " + protocol + " port " + std::to_string(local.port) + " of " +
                     (is_any(local) ? std::string(local.is_v4() ? "every IPv4 address" : "every IPv6 address")
                                    : local.ip_text()) +
-                    " for the cluster bus: " + std::strerror(code);
+                    " for " + use.purpose + ": " + std::strerror(code);
   if (code == EADDRINUSE)
-    return what + "; stop whoever has it (ss -lntup shows it) or set another cluster-port";
-  if (code == EACCES) return what + "; ports below 1024 need privileges, set another cluster-port";
+    return what + "; stop whoever has it (ss -lntup shows it) or set another " + use.setting;
+  if (code == EACCES) return what + "; ports below 1024 need privileges, set another " + use.setting;
   if (code == EADDRNOTAVAIL) return what + "; no interface has this address, correct the bind setting";
   return what;
 }

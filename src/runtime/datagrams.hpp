@@ -23,6 +23,11 @@ struct AddressHash {
   std::size_t operator()(const Address& address) const noexcept;
 };
 
+struct PortUse {  // for people
+  const char* purpose = "the cluster bus";
+  const char* setting = "cluster-port";
+};
+
 class Datagrams {
  public:
   using Receive = std::function<void(const Address& from, std::string_view bytes)>;
@@ -60,6 +65,6 @@ class Datagrams {
 };
 
 // What a failed bind means to the person who starts the server.
-std::string bind_error(const Address& local, const std::string& protocol, int code);
+std::string bind_error(const Address& local, const std::string& protocol, int code, const PortUse& use = {});
 
 }  // namespace vswim::runtime

@@ -8,6 +8,7 @@
 
 #include "runtime/keeper.hpp"
 #include "runtime/node_info.hpp"
+#include "runtime/sentinel_port.hpp"
 #include "runtime/sockaddr.hpp"
 #include "runtime/state_file.hpp"
 
@@ -56,7 +57,7 @@ Driver::~Driver() = default;
 
 bool Driver::open(std::string& error) {
   auto file = StateFile::open(settings_.directory, settings_.state_file, error);
-  if (!file || !open_sockets(error)) return false;
+  if (!file || !open_sockets(error) || !open_sentinel(error)) return false;
   settings_.provider.advertised = completed(settings_.provider.advertised);
   settings_.provider.datagram_bytes_max -= security_.datagram_bytes_reserved();
   const auto now = instant_now();
@@ -101,14 +102,7 @@ std::unique_ptr<StreamSender> Driver::make_sender() {
 
 bool Driver::open_sockets(std::string& error) {
   std::vector<Address> bind;
-  for (const auto& ip : settings_.bind) {
-    const auto address = Address::parse(ip, settings_.bus_port);
-    if (!address) {
-      error = "cannot bind to \"" + ip + "\": not a numeric IPv4 or IPv6 address";
-      return false;
-    }
-    bind.push_back(*address);
-  }
+  if (!parse_addresses(settings_.bind, bind, error)) return false;
   for (int tries = settings_.bus_port == 0 ? free_port_tries : 1; tries > 0; --tries) {
     if (!listener_.open(bind, settings_.bus_port, error)) return false;
     if (!datagrams_.open(bind, listener_.port(), error))
@@ -119,6 +113,20 @@ bool Driver::open_sockets(std::string& error) {
   return false;
 }
 
+bool Driver::open_sentinel(std::string& error) {
+  if (!settings_.sentinel) return true;
+  SentinelPort::Owner owner;
+  owner.catch_up = [this] {
+    if (provider_->next_deadline() <= instant_now()) handle([&](Instant now) { provider_->on_timer(now); });
+  };
+  owner.submit = [this](const contract::Operation& operation) {
+    handle([&](Instant now) { provider_->submit(now, operation); });
+  };
+  owner.say = [this](Note note) { mailbox_.post({}, {std::move(note)}); };
+  sentinel_ = std::make_unique<SentinelPort>(context_, *settings_.sentinel, std::move(owner));
+  return sentinel_->open(error);
+}
+
 void Driver::begin() {
   running_ = true;
   const auto now = instant_now();
@@ -127,6 +135,7 @@ void Driver::begin() {
   listener_.accept_from([this](const Address& from) { return security_.admits(from); });
   datagrams_.listen();
   listener_.listen();
+  if (sentinel_) sentinel_->listen();
   listener_.on_tick(now);
   sender_->on_tick(now);
   carry_out(provider_->take_output());
@@ -181,6 +190,10 @@ void Driver::set_keyring(seal::Keyring keyring) {
 }
 
 void Driver::set_loopback_only(bool only) { security_.set_loopback_only(only); }
+
+void Driver::set_sentinel(const sentinel::Settings& settings) {
+  if (sentinel_) sentinel_->configure(settings);
+}
 
 // What is not announced is what is bound, if that is one address.
 Address Driver::completed(Address advertised) const {
@@ -252,6 +265,7 @@ void Driver::carry_out(provider::Output output) {
     }
   }
   for (const auto& event : output.events) note_event(event);
+  if (sentinel_) sentinel_->observe(*provider_, output.events);
   if (provider_->node_id() != published_node_ || provider_->shard_id() != published_shard_) {
     published_node_ = provider_->node_id();
     published_shard_ = provider_->shard_id();
@@ -296,6 +310,7 @@ void Driver::halt(const std::string& reason) {
   mailbox_.post(std::move(events), {{NoteLevel::warning, reason}});
   datagrams_.close();
   listener_.close();
+  if (sentinel_) sentinel_->close();
   sender_->close();
   if (stop_done_) std::exchange(stop_done_, nullptr)();
 }
@@ -371,6 +386,7 @@ void Driver::finish_when_flushed() {
     return;
   }
   running_ = false;
+  if (sentinel_) sentinel_->close();
   mailbox_.post(owed_.give_up("the node was stopped"), {});
   std::exchange(stop_done_, nullptr)();
 }

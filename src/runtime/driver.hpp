@@ -27,6 +27,8 @@
 
 namespace vswim::runtime {
 
+class SentinelPort;
+
 class Driver {
  public:
   Driver(asio::io_context& context, const NodeSettings& settings, Mailbox& mailbox);
@@ -42,11 +44,13 @@ class Driver {
   void stop(bool leave, std::function<void()> done);
   void set_keyring(seal::Keyring keyring);
   void set_loopback_only(bool only);
+  void set_sentinel(const sentinel::Settings& settings);
   void set_advertised(const Address& advertised);
   std::uint16_t bus_port() const { return settings_.bus_port; }
 
  private:
   bool open_sockets(std::string& error);
+  bool open_sentinel(std::string& error);
   Address completed(Address advertised) const;
   std::unique_ptr<StreamSender> make_sender();
   Instant read_clock();
@@ -81,6 +85,7 @@ class Driver {
   StreamListener listener_;
   std::unique_ptr<StreamSender> sender_;
   std::unique_ptr<DiskWriter> disk_;
+  std::unique_ptr<SentinelPort> sentinel_;  // if there is one
   SeedResolver seeds_;
   asio::steady_timer timer_;
   asio::steady_timer flush_timer_;

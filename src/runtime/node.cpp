@@ -81,6 +81,13 @@ void Node::set_loopback_only(bool only) {
   asio::post(state_->context, [state = state_.get(), only] { state->driver.set_loopback_only(only); });
 }
 
+void Node::set_sentinel(std::shared_ptr<const sentinel::Settings> settings) {
+  if (!settings) return;
+  asio::post(state_->context, [state = state_.get(), settings = std::move(settings)] {
+    state->driver.set_sentinel(*settings);
+  });
+}
+
 void Node::set_advertised(const Address& advertised) {
   asio::post(state_->context,
              [state = state_.get(), advertised] { state->driver.set_advertised(advertised); });

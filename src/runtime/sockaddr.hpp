@@ -93,4 +93,8 @@ inline bool is_any(const Address& address) {
   return !address.has_ip() || (address.is_v4() && v4_of(address).s_addr == 0);
 }
 
+inline bool is_loopback(const Address& address) {
+  return address.is_v4() ? address.ip[12] == 127 : address.ip == from_ip(in6addr_loopback, 0).ip;
+}
+
 }  // namespace vswim::runtime

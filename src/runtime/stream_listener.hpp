@@ -20,6 +20,7 @@
 
 #include "base/address.hpp"
 #include "base/time.hpp"
+#include "runtime/acceptors.hpp"
 #include "runtime/stream_seals.hpp"
 #include "seal/refusal.hpp"
 
@@ -47,9 +48,11 @@ class StreamListener {
                  Refused refused = nullptr);
   ~StreamListener();
 
-  bool open(const std::vector<Address>& bind, std::uint16_t port, std::string& error);
-  std::uint16_t port() const { return port_; }  // the one chosen when opened with 0
-  void listen();
+  bool open(const std::vector<Address>& bind, std::uint16_t port, std::string& error) {
+    return acceptors_.open(bind, port, error);
+  }
+  std::uint16_t port() const { return acceptors_.port(); }  // the one chosen when opened with 0
+  void listen() { acceptors_.listen(); }
   void close();
   void seal_with(StreamSeals* seals) { seals_ = seals; }  // before listen()
   void on_keyring_changed();                              // closes what was opened with a removed key
@@ -60,10 +63,7 @@ class StreamListener {
   std::uint64_t refused() const { return refused_; }
 
  private:
-  struct Acceptor;
   struct Connection;
-  bool open_one(const Address& local, std::string& error);
-  void accept(Acceptor& acceptor);
   void admit(asio::ip::tcp::socket socket);
   void read(const std::shared_ptr<Connection>& connection);
   void on_bytes(const std::shared_ptr<Connection>& connection, std::string_view bytes);
@@ -77,15 +77,13 @@ class StreamListener {
   void turn_away(Connection& connection, seal::Refusal why);
   void drop(Connection& connection, bool refused);
 
-  asio::io_context& context_;
+  Acceptors acceptors_;
   const ListenerLimits limits_;
   Receive receive_;
   Refused told_;
   StreamSeals* seals_ = nullptr;
   std::function<bool(const Address&)> policy_;
-  std::uint16_t port_ = 0;
   Instant now_{};
-  std::vector<std::unique_ptr<Acceptor>> acceptors_;
   std::unordered_map<std::uint64_t, std::shared_ptr<Connection>> connections_;
   std::uint64_t next_connection_ = 1;
   std::size_t unproven_bytes_ = 0;

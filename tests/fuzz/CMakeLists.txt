@@ -5,7 +5,7 @@ if(VSWIM_SANITIZE STREQUAL "thread")
   return()
 endif()
 
-set(targets packet shard_log state_file stream datagram_seal cluster_command metadata resp)
+set(targets packet shard_log state_file stream datagram_seal cluster_command metadata resp sentinel)
 set(mutations 20000)
 set(heavy_mutations 1500) # a whole node, or many, per input
 
@@ -17,6 +17,7 @@ set(links_datagram_seal vswim_seal)
 set(links_cluster_command vswim_core)
 set(links_metadata vswim_core)
 set(links_resp vswim_core)
+set(links_sentinel vswim_sentinel)
 set(sources_stream ${PROJECT_SOURCE_DIR}/src/runtime/frame.cpp)
 
 if(NOT VSWIM_FUZZ)

@@ -20,7 +20,8 @@ LINKS = {
     "wire": ["base", "swim", "gossip", "shard_log", "contract"],
     "provider": ["wire", "swim", "gossip", "shard_log", "contract"],
     "core": ["base", "contract"],
-    "runtime": ["provider", "core", "seal"],
+    "sentinel": ["core"],
+    "runtime": ["provider", "core", "sentinel", "seal"],
     "module": ["runtime", "core"],
     "sim": ["provider", "core", "seal"],
 }
@@ -38,7 +39,7 @@ EXTERNAL = {
 IMPURE = r"src/(runtime|module)/|src/sim/main_"  # may read clocks and draw randomness
 # The heap is measured on a thread that ends, since malloc keeps for each thread what that one has freed.
 THREADED = r"src/(runtime|module)/|src/sim/membership/heap_of_provider\.cpp"
-MACHINES = r"src/(seal|swim|gossip|shard_log|provider|core)/"
+MACHINES = r"src/(seal|swim|gossip|shard_log|provider|core|sentinel)/"
 
 CLOCK = (
     r"\b(system|steady|high_resolution|utc|tai|gps|file)_clock\b|\bclock_(gettime|nanosleep)\b|\bgettimeofday\b"

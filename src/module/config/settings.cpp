@@ -1,13 +1,16 @@
 #include "module/config/settings.hpp"
 
+#include <algorithm>
 #include <fstream>
 #include <sstream>
 #include <vector>
 
 #include "module/commands/rewriting.hpp"
+#include "module/config/bind_names.hpp"
 #include "module/keyspace/plain_strings.hpp"
 #include "runtime/replace_file.hpp"
 #include "runtime/state_file.hpp"
+#include "sentinel/settings.hpp"
 
 namespace vswim::module {
 namespace {
@@ -18,6 +21,23 @@ std::string text_of(const std::string& path) {
   std::ostringstream text;
   text << std::ifstream(path).rdbuf();
   return text.str();
+}
+
+std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all) {
+  const auto& own = all.own;
+  if (own.sentinel_port == 0 && own.sentinel_reconfig_script.empty()) return nullptr;
+  // Once, as the port stays where it is. A name that is left is refused when it is opened.
+  static const auto bind = [&] {
+    auto addresses = parse_bind(all.server().text("bind"));
+    std::string error;
+    resolve_bind(addresses, error);
+    return addresses;
+  }();
+  constexpr std::int64_t share = 4;  // the descriptors are the server's, too
+  const auto connections = std::max<std::int64_t>(all.server().number("maxclients", 0) / share, 1);
+  return std::make_shared<sentinel::Settings>(sentinel::Settings{
+      all.for_core(), bind, own.sentinel_name, own.sentinel_password, own.sentinel_reconfig_script,
+      all.server().yes("protected-mode"), static_cast<std::size_t>(connections)});
 }
 
 }  // namespace
@@ -71,6 +91,7 @@ runtime::NodeSettings Settings::for_node() const {
   parse_seeds(own.seeds, settings.seeds, error);
   settings.keyring = own.secrets.keyring();
   settings.cluster_name = own.cluster_name;
+  settings.sentinel = for_sentinel(*this);
   return settings;
 }
 
