@@ -8,6 +8,7 @@ from resp import RespError
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MODULE = pathlib.Path(os.environ.get("VSWIM_MODULE", ROOT / "build/release/libvalkey_swim.so"))
 SERVERS = pathlib.Path(os.environ.get("VSWIM_SERVERS", ROOT / "build/servers"))
+NODE_MODULES = pathlib.Path(os.environ.get("VSWIM_NODE_MODULES", ROOT / "build/node/node_modules"))
 VERSION = os.environ.get("VSWIM_SERVER_VERSION", "8.0")
 NATIVE = os.environ.get("VSWIM_NATIVE", "") not in ("", "0")
 KEEP = os.environ.get("VSWIM_KEEP", "") not in ("", "0")

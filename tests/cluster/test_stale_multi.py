@@ -11,11 +11,11 @@ import shutil
 import subprocess
 
 from clusters import Cluster
+from expect import NODE_MODULES
 from harness import ROOT, Skipped, equal, main, say, wait_until
 from resp import tag_of
 from side_by_side import begun
 
-MODULES = pathlib.Path(os.environ.get("VSWIM_NODE_MODULES", ROOT / "build/node/node_modules"))
 PYTHON_REDIS = pathlib.Path(os.environ.get("VSWIM_PYTHON_REDIS", ROOT / "build/python-redis"))
 
 
@@ -52,12 +52,12 @@ def follow(cases):
 
 
 def test_node_clients_follow_the_redirect():
-    there = [library for library in ("ioredis", "iovalkey") if (MODULES / library).exists()]
+    there = [library for library in ("ioredis", "iovalkey") if (NODE_MODULES / library).exists()]
     if not shutil.which("node") or not there:
         raise Skipped("no node, or neither ioredis nor iovalkey below build/node")
 
     def starter(library):
-        return lambda port, key: start_client(["node", "stale_multi.js", library], port, key, NODE_PATH=str(MODULES))
+        return lambda port, key: start_client(["node", "stale_multi.js", library], port, key, NODE_PATH=str(NODE_MODULES))
 
     follow([(library, starter(library)) for library in there])
 
