@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What tools/demo shows, once the module is built. usage: demo.py [--keep]"""
+"""What tools/demo shows, once the module is built. usage: demo.py [--set] [--keep]"""
 import datetime
 import re
 import shlex
@@ -10,7 +10,9 @@ from harness import (
     HOST, MODULE, NATIVE, VERSION, Cluster, Skipped, Writer, check, equal, load_keys, missing_keys, new_folder,
     print_logs, say, wait_until,
 )  # fmt: skip
+from library_writers import through_a_kill, writing
 from processes import let_live
+from sentinels import CONFIRMED, NAME, WatchedSet
 from test_failover import new_primary
 
 KEYS = 10_000
@@ -89,25 +91,46 @@ def run():
     check(len(writer.confirmed) > 500, "too few confirmed writes to prove anything")
     say("all there")
     if KEEP_RUNNING:
-        leave(cluster, folder)
+        port = cluster[0].port
+        leave("cluster", cluster, folder, f"-c -p {port}", f"-p {port} CLUSTER NODES", f"--cluster check {HOST}:{port}")
     else:
         cluster.end()
 
 
-def leave(cluster, folder):
+def run_set():
+    say(f"starting two stock valkey-servers {VERSION} and an arbiter: loadmodule {MODULE.name}, and")
+    watched = WatchedSet(CONFIRMED, die_with_us=not KEEP_RUNNING)
+    for setting in watched.set.config.items():
+        print("   ", *setting)
+    print(f"    swim.sentinel-port, one of {watched.ports}; on the third swim.arbiter yes")
+    say(f"redis-py writes through Sentinel({[(HOST, port) for port in watched.ports]}).master_for({NAME!r})")
+    with writing(watched, ["redis-py"]) as (writer,):
+        wait_until(lambda: len(writer.calls("ok")) >= 200, "200 writes")
+        victim = watched.settled()
+        say(f"kill -9 {victim}, the primary")
+        gap_s, errors = through_a_kill(watched, [writer])[writer.library]
+        successor = watched.settled()
+        say(f"the client went on at {successor}: {gap_s * 1000:.0f} ms between two writes, failed calls: {len(errors)}")
+        say(f"{victim} was started again and is its replica; reading back {len(writer.calls('ok'))} acknowledged writes")
+        equal(writer.lost(successor), [], "lost writes")
+    say("all there")
+    if KEEP_RUNNING:
+        questions = [f"-p {watched.ports[-1]} SENTINEL {what} {NAME}" for what in ("GET-MASTER-ADDR-BY-NAME", "FAILOVER")]
+        leave("set", watched.set.all, watched.set.folder, f"-p {successor.port}", *questions)
+
+
+def leave(what, cluster, folder, *examples):
     stop = folder / "stop"
     pids = " ".join(str(s.pid) for s in cluster)
     stop.write_text(f"#!/bin/sh\nkill {pids} && sleep 3; rm -rf {shlex.quote(str(folder))}\n")
     stop.chmod(0o755)
     let_live(folder, [s.pid for s in cluster])
-    port = cluster[0].port
     program = cluster[0].program("valkey-cli")
+    commands = "\n".join(f"    {program} {words}" for words in examples)
     print(
         f"""
-The cluster runs on; logs and files are in {folder}.
-    {program} -c -p {port}
-    {program} -p {port} CLUSTER NODES
-    {program} --cluster check {HOST}:{port}
+The {what} runs on; logs and files are in {folder}.
+{commands}
 ports: {" ".join(str(s.port) for s in cluster)}
 to stop it and remove its files:
     {stop}"""
@@ -118,7 +141,7 @@ if __name__ == "__main__":
     if NATIVE:
         say("VSWIM_NATIVE is set: this is native cluster mode, for comparison")
     try:
-        run()
+        (run_set if "--set" in sys.argv[1:] else run)()
     except Skipped as reason:
         sys.exit(f"demo: {reason}")
     except (AssertionError, OSError) as failure:
