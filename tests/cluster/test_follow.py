@@ -3,6 +3,7 @@
 brings all slots over while clients write, and the old primaries come back as replicas. Nothing is copied, and nothing is lost."""
 import itertools
 import json
+import socket
 import subprocess
 
 from clusters import Cluster
@@ -266,6 +267,20 @@ def test_another_cluster_of_the_module_is_followed_and_taken_over():
         wait_until(lambda: follow(late)["state"] == "here" and any(follows(late, f) for f in followers), f"{late} joins", 60)
 
 
+def test_writes_that_a_primary_of_the_module_held_do_not_run_without_its_slots():
+    """What is left of a takeover from it when the follower dies before it has closed that server."""
+    with Cluster(1).start() as cluster:
+        cluster.create_small(cluster.servers, [])
+        cluster[0].call("CLIENT", "PAUSE", 600_000, "WRITE")
+        with socket.create_connection(cluster[0].address, timeout=30) as writer:
+            writer.sendall(b"SET k 1\r\n")
+            wait_until(lambda: cluster[0].fields("INFO", "clients")["blocked_clients"] == "1", "the write waits")
+            cluster[0].call("CLUSTER", "DELSLOTSRANGE", 0, 16383)
+            cluster[0].call("CLIENT", "UNPAUSE")
+            check(not writer.recv(100).startswith(b"+OK"), "the write is not acknowledged")
+        equal(cluster[0].call("DBSIZE"), 0, "keys")
+
+
 def command_takeover(server, *words):
     try:
         return str(Client(*server.address, timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", *words))
@@ -282,4 +297,5 @@ if __name__ == "__main__":
         test_the_program_leads_through,
         test_servers_that_are_known_by_names,
         test_another_cluster_of_the_module_is_followed_and_taken_over,
+        test_writes_that_a_primary_of_the_module_held_do_not_run_without_its_slots,
     )

@@ -100,6 +100,8 @@ def gated_cluster():
             server.native = True
             server.config["swim.follow"] = list_of(cluster)
         cluster.start().create_small(cluster[:2], list(zip(cluster[2:], cluster[:2])))
+        load_keys(cluster.addresses, KEYS, name="early")  # a dump without keys is of no shard
+        cluster.wait_replicated()
         gate = Gate(cluster[1], take_port())
         gate.start()
         try:
@@ -177,6 +179,8 @@ def test_force_says_what_may_be_missing():
         expected = load_keys(cluster.addresses, KEYS)
         wait_until(lambda: follower.call("DBSIZE") == primary.call("DBSIZE"), f"{follower} has all")
         primary.kill()
+        restart_with_module(follower)  # nobody tells it whose data it has
+        wait_until(lambda: "has no link to" in str(follow(commander)["missing"]), f"{follower} stays with its shard")
         check("nothing has changed" in command_takeover(commander), "without FORCE")
         said = command_takeover(commander, "FORCE")
         say(said)

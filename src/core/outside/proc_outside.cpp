@@ -7,6 +7,7 @@
 #include "core/formation/formation.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/slots/slot_batch.hpp"
 
 namespace vswim::core {
 
@@ -24,15 +25,27 @@ std::optional<Address> bus_of(const Machine& m, const ServerAddress& server) {
   return port > 65'535 ? std::nullopt : Address::parse(server.host, static_cast<std::uint16_t>(port));
 }
 
+void choose_by_keys(Machine& m) {
+  for (const auto& shard : m.outside.watch.picture()->shards) {
+    if (!shard.answers && with_keys(m, shard.slots).any()) m.outside.chosen = shard.id;
+  }
+}
+
 // A dump tells whose data it is, and the stream does. Without either the shard that has fewest followers is taken, and kept.
 void choose(Machine& m) {
   auto& s = m.outside;
   const auto& shards = s.watch.picture()->shards;
   const auto& history = m.engine.report.history;
   const auto same = std::ranges::find_if(shards, [&](const auto& shard) { return shard.has(history); });
-  if (same != shards.end()) {
-    s.chosen = same->id;
+  const auto& record = m.log.outside();
+  const auto noted =
+      record ? std::ranges::find(shards, record->value.primary, &OutsideShard::primary) : shards.end();
+  if (same != shards.end() || noted != shards.end()) {
+    s.chosen = (same != shards.end() ? same : noted)->id;
   } else if (shard_outside(m) == nullptr && follows_outside(m)) {
+    // These keys may be the last copy of a primary that does not answer: another shard's would replace them.
+    const auto is_silent = [](const auto& shard) { return !shard.answers; };
+    if (m.engine.report.keys > 0 && std::ranges::any_of(shards, is_silent)) return choose_by_keys(m);
     std::vector<const OutsideShard*> fewest;
     for (const auto& shard : shards) {
       if (!shard.answers) continue;
