@@ -68,7 +68,7 @@ void Knowledge::set_log(std::vector<contract::Register> committed) {
   log_.apply({0, {}, true, std::move(committed)});
 }
 
-// After a takeover two shards say that they have all slots: the higher claim counts. A shard stays the set's while no other has any.
+// After a takeover two shards say that they have all slots: the higher claim counts. A shard stays the set's while none has any.
 void Knowledge::find_shard() {
   std::optional<std::pair<core::ClaimNumber, ShardId>> whole;
   bool divided = false;
@@ -77,9 +77,9 @@ void Knowledge::find_shard() {
     const auto slots = meta == nullptr ? 0 : slots_of(*meta);
     if (slots == core::slot_count)
       whole = std::max(whole, std::optional(std::pair(meta->slots.begin()->second.front().claim, shard)));
-    divided = divided || (slots > 0 && shard != shard_);
+    divided = divided || (slots > 0 && slots < core::slot_count);
   }
-  if (whole) {
+  if (whole && !divided) {
     shard_ = whole->second;
   } else if (divided || (shard_ && view_.members_of(*shard_).empty())) {
     shard_.reset();

@@ -191,6 +191,17 @@ def test_so_do_a_replica_that_sleeps_and_an_arbiter_without_a_vote():
     kill_beside_sleepers(DataSet(3, sentinels=True))
 
 
+def test_a_primary_that_was_stopped_does_not_name_itself():
+    old, new, arbiter = started(DataSet(sentinels=True))
+    client = connect(old)
+    old.stop()
+    wait_until(lambda: named(arbiter) == new.address, "it is replaced")
+    client.send(["SENTINEL", "get-master-addr-by-name", NAME])
+    old.cont()
+    answer = client.read()
+    check(answer in (None, spaced(new).split()), f"its first answer: {answer}")
+
+
 def test_a_failover_can_be_asked_of_each_and_runs_the_script():
     script = new_folder() / "script"
     script.write_text('#!/bin/sh\n[ -e failed ] || { touch failed; exit 1; }\n'
@@ -240,6 +251,21 @@ def test_it_names_what_is_announced_and_no_primary_of_a_part():
     for server, state, node in ((second, "IMPORTING", first), (first, "MIGRATING", second), (second, "NODE", second)):
         server.call("CLUSTER", "SETSLOT", 0, state, node.id())
     wait_until(lambda: not any(map(named, cluster)), "nobody names a primary")
+
+
+def test_replica_priority_and_announcements_count_as_under_sentinel():
+    primary, replica, arbiter = started(DataSet(sentinels=True))
+    replica.call("CONFIG", "SET", "replica-priority", 0, "replica-announce-ip", "b.example", "replica-announce-port", 7)
+
+    def told(priority):
+        return [(one["name"], one["slave-priority"]) for one in states(arbiter, "REPLICAS", NAME)] == [("b.example:7", priority)]
+
+    wait_until(lambda: told("0"), "the arbiter tells of them")
+    check(str(ask(arbiter, "SENTINEL", "FAILOVER", NAME)).startswith("NOGOODSLAVE"), "priority 0 is never promoted")
+    replica.call("CONFIG", "SET", "replica-priority", 100)
+    wait_until(lambda: told("100"), "it may be promoted")
+    equal(ask(arbiter, "SENTINEL", "FAILOVER", NAME), "OK", "FAILOVER")
+    wait_until(lambda: all(named(server) == ("b.example", 7) for server in (primary, replica, arbiter)), "all name it so")
 
 
 def test_what_cannot_work_stops_the_start():

@@ -23,6 +23,18 @@ std::string text_of(const std::string& path) {
   return text.str();
 }
 
+// What the files of Sentinel's users say counts in a set, unless a cluster-* setting says otherwise.
+void add_replica_settings(const ServerSettings& server, core::Settings& settings) {
+  settings.replica_no_failover |= server.number("replica-priority", 1) == 0;
+  for (auto* host : {&settings.announce_client_ipv4, &settings.announce_client_ipv6}) {
+    if (host->empty() && settings.announce_ip.empty()) *host = server.text("replica-announce-ip");
+  }
+  const bool tls = settings.tls_replication;
+  auto& port = tls ? settings.announce_client_tls_port : settings.announce_client_port;
+  if (port == 0 && (tls ? settings.announce_tls_port : settings.announce_port) == 0)
+    port = static_cast<std::uint16_t>(server.number("replica-announce-port", 0));
+}
+
 std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all) {
   const auto& own = all.own;
   if (own.sentinel_port == 0 && own.sentinel_reconfig_script.empty()) return nullptr;
@@ -64,6 +76,7 @@ core::Settings Settings::for_core() const {
   std::string error;  // checked when the setting was made
   parse_followed(own.follow, settings.follow, error);
   settings.slots = own.slots;
+  if (!own.slots) add_replica_settings(server_, settings);
   settings.arbiter = own.arbiter;
   settings.seeds = split_words(own.seeds).size();
   settings.sentinel_port = static_cast<std::uint16_t>(own.sentinel_port);
