@@ -59,9 +59,9 @@ Reply::Map server_state(const Question& q, const Instance& server, const std::st
 
 Reply master(const Question& q) {
   const auto& set = set_of(q);
-  const char* flags = !q.port.watch.down(q.now) ? "master"
-                      : set.in_touch            ? "s_down,o_down,master,disconnected"
-                                                : "s_down,master,disconnected";
+  const char* flags = q.port.watch.fails_over() ? "master,failover_in_progress" : "master";
+  if (q.port.watch.down(q.now))
+    flags = set.in_touch ? "s_down,o_down,master,disconnected" : "s_down,master,disconnected";
   return {with(server_state(q, *set.primary, q.port.settings.name, flags, "master"),
                {{"config-epoch", to_string(set.epoch)},
                 {"num-slaves", to_string(set.replicas.size())},

@@ -23,8 +23,7 @@ void Watch::step(Instant now, const NodeId& self, Picture picture) {
     lost_since_ = changing_since_ = Instant::never();
   }
   const bool lost = primary && (primary->down || !picture.in_touch);
-  const bool changing = lost || picture.suspected || picture.fenced ||
-                        (primary ? !picture.promoted : told_.primary.has_value());
+  const bool changing = lost || picture.suspected || picture.fenced || !picture.promoted;
   lost_since_ = lost ? std::min(lost_since_, now) : Instant::never();
   changing_since_ = changing ? std::min(changing_since_, now) : Instant::never();
   if (picture_.in_touch) in_touch_at_ = now;

@@ -48,6 +48,7 @@ class Watch {
   bool changes(Instant now) const;  // who asks for the primary had better wait
   bool cut_off(Instant now) const;  // no primary may be named
   bool down(Instant now) const;
+  bool fails_over() const { return wish_.has_value(); }  // as a client of this port asked
 
   std::uint64_t events_end() const { return events_end_; }  // they are numbered from 0
   const Event* event(std::uint64_t number) const;           // null: forgotten

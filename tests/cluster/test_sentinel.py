@@ -117,7 +117,7 @@ client setinfo a b; client setinfo lib-name "a b"; client setinfo LIB-VER 1
 subscribe a a; punsubscribe; psubscribe [ab]*; ping; ping x; role; sentinel myid; unsubscribe; punsubscribe x [ab]*; ping
 *0; *2; $4; ping; $0; ; *1; x
 *1; $-1
-ping "a"b
+ping "a
 """
 OWN_VALUES = ("link-pending-commands|last-[a-z-]+|down-after-milliseconds|info-refresh|role-reported-time|config-epoch|"
               "failover-timeout|slave-repl-offset")
@@ -155,7 +155,8 @@ def test_the_password_is_its_own():
     server = lone({"swim.sentinel-password": "own"})
     stock = start_stock(new_folder(), "stock", server, "requirepass own")
     server.call("CONFIG", "SET", "requirepass", "servers")
-    for line in ("ping; sentinel masters; subscribe a", "auth own; ping", "auth default own; ping", "hello 3 auth default own; ping"):
+    for line in ("ping; sentinel masters; subscribe a", "auth own; ping", "auth default own; ping",
+                 "hello 3 auth default own; ping"):
         compare(server, stock, line.split("; "))
     for wrong in ("auth servers", "auth ow", "auth ownown", "auth ", "auth x own", "hello 3 auth default x"):
         ours, theirs = ([str(client.ask(*wrong.split(" "))), str(client.ask("ROLE"))] for client in map(connect, (server, stock)))
@@ -228,7 +229,7 @@ def test_a_failover_can_be_asked_of_each_and_runs_the_script():
         for server in {old, new, asked}:
             has_run(server)
         old, new = new, old
-    equal([job["flags"] for job in states(arbiter, "PENDING-SCRIPTS")], ["running", "scheduled", "scheduled"], "behind one that hangs")
+    equal([job["flags"] for job in states(arbiter, "PENDING-SCRIPTS")], ["running", "scheduled", "scheduled"], "as one hangs")
     (arbiter.folder / "stay").unlink()
     has_run(arbiter)
     check("ended with exit code 1" in arbiter.log(), "the log tells of the first attempt")
@@ -305,7 +306,7 @@ def test_a_saving_child_has_none_of_its_sockets():
         def held_by(process):
             return ours & set(map(os.readlink, pathlib.Path(f"/proc/{process}/fd").iterdir()))
 
-        wait_until(lambda: len(held_by(server.pid)) == 2 and not held_by(child), "only the server has the port and the connection")
+        wait_until(lambda: len(held_by(server.pid)) == 2 and not held_by(child), "only the server has both sockets")
         equal(client.call("PING"), ["pong", ""], "the subscriber")
     finally:
         os.kill(child, signal.SIGKILL)

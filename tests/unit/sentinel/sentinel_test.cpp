@@ -101,6 +101,7 @@ TEST_CASE_METHOD(Set, "without a majority a dead primary is named only while an 
 
 TEST_CASE_METHOD(Set, "a wish is repeated until the primary hands over, and given up with a warning") {
   CHECK(ask("sentinel failover m\nsentinel failover m\n").starts_with("+OK\r\n-INPROG"));
+  CHECK(ask("sentinel master m\n").find("master,failover_in_progress") != std::string::npos);
   CHECK(port.watch.take_output().wish == picture.heir);
   pass(200);
   CHECK(port.watch.take_output().wish == picture.heir);
