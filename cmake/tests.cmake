@@ -149,7 +149,7 @@ endif()
 # a processor busy, or stop processes at moments that they choose, only one. These start first (COST), or the last of them
 # would run with nothing beside them.
 set(busy_scripts clock_steps disk_faults fence history isolation judged_faults manual_failover migrate_under_load mixed_faults module_fence
-                 reshard_under_load stops)
+                 reshard_under_load set_faults stops)
 set(cluster_environment
     "VSWIM_MODULE=$<TARGET_FILE:valkey_swim>;VSWIM_SERVERS=${PROJECT_SOURCE_DIR}/build/servers;PYTHONPATH=${PROJECT_SOURCE_DIR}/build/python;PYTHONDONTWRITEBYTECODE=1;VSWIM_PRELOAD=${preload};VSWIM_LIMIT_FACTOR=${stretch}")
 function(vswim_cluster_test name script version)
@@ -178,6 +178,8 @@ set_property(TEST cluster.failover APPEND PROPERTY LABELS failover)
 set_tests_properties(cluster.reshard_under_load PROPERTIES RUN_SERIAL ON COST 2000)
 # Where connections with subscriptions cannot be made to wait, and errors of calls are left behind.
 vswim_cluster_test(client_states_8.1 ${PROJECT_SOURCE_DIR}/tests/cluster/test_client_states.py 8.1)
+# Where notifications select a database.
+vswim_cluster_test(set_8.1 ${PROJECT_SOURCE_DIR}/tests/cluster/test_set.py 8.1)
 # Where 9.1 goes ways of its own: it runs a script's commands without a client, holds the reply of a plain write itself, tells of
 # every command, has a command of the same name that must not answer, and its valkey-cli moves slots whole. A server that is
 # newer than those of the manual runs the same beside it, and a failover.
@@ -190,7 +192,7 @@ foreach(version IN LISTS servers)
   endif()
 endforeach()
 foreach(version IN LISTS recent_versions)
-  foreach(name client_states clusterscan confirmed_writes follow migrate_and_flush pages slot_usage)
+  foreach(name client_states clusterscan confirmed_writes follow migrate_and_flush pages set slot_usage)
     vswim_cluster_test(${name}_${version} ${PROJECT_SOURCE_DIR}/tests/cluster/test_${name}.py ${version})
   endforeach()
 endforeach()
