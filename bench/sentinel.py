@@ -1,10 +1,11 @@
 #!/usr/bin/python3
-"""What a failover costs unmodified client libraries: a set (two servers, an arbiter) beside two servers with three stock Sentinels.
+"""What a failover costs client libraries: a set (two servers, an arbiter) beside two servers with three stock Sentinels.
 
-All libraries write at once (tests/cluster/library_writers.py), and replication is asynchronous on both sides. A time is the longest
-pause between two acknowledged writes during one failover; 10 ms of it are the writer's own. Errors and lost writes are sums.
-`kill` is kill -9 of the primary, `planned` SENTINEL FAILOVER, `coordinated` the same with COORDINATED, which stock Sentinel has from
-9.0 on and which makes no difference to a set. Before that: what the arbiter and one stock Sentinel take at rest.
+All libraries write at once (tests/cluster/library_writers.py), and replication is asynchronous on both sides. A time is the
+longest pause between two acknowledged writes during one failover; 10 ms of it are the writer's own. Errors and lost writes are
+sums. `kill` is kill -9 of the primary, `planned` SENTINEL FAILOVER, `coordinated` the same with COORDINATED, which stock
+Sentinel has from 9.0 on and which makes no difference to a set. Before that: what the arbiter and one stock Sentinel take at
+rest.
 """
 import argparse
 import collections
@@ -98,7 +99,7 @@ def show(rows, rest):
     head = dict.fromkeys(f"{row['side']}: {row['cause']} ({len(row['ms'])})" for row in rows)
     print("\nmedian, longest in ms; errors; lost\n")
     print(table(["library", *head], *([library, *own] for library, own in cells.items())), end="\n\n")
-    print(table(["the third at rest", "processes", "private memory, MB", "CPU seconds a minute"], *(one.values() for one in rest)))
+    print(table(["the third at rest", "processes", "private MB", "CPU seconds a minute"], *(one.values() for one in rest)))
 
 
 def main():

@@ -1,7 +1,7 @@
 """Which sources can be compiled as one: prints a group's number for each of its arguments, as a list of CMake.
 
-Most of a file's time goes into the headers that its neighbours include, too. Two files stay apart if one so much as mentions a name
-that the other keeps to itself, so neither can come to mean the other's.
+Most of a file's time goes into the headers that its neighbours include, too. Two files stay apart if one so much as mentions a
+name that the other keeps to itself, so neither can come to mean the other's.
 """
 import pathlib
 import re
