@@ -301,8 +301,7 @@ void Host::before_sleep() {
     situation_.native_replica = engine_.native_replica();
     report_wanted_ = true;
   }
-  // In a set the server itself keeps what CLIENT PAUSE puts off, and runs it past the filter.
-  if (slotless_ && core_.routing().served[0] && filter_.is_paused()) fence_.may_run(core_.routing());
+  fence_.watch_pause(core_.routing());
   if (filter_.step_down.part_with_answered()) loop_.wake();
   if (confirmations_.look(runtime::instant_now())) pump();
   recheck_waiting();  // who is redirected hears it before a change of role ends all waits in the server's

@@ -70,6 +70,7 @@ bool before_reset(Filter& filter, const Call& call) {
 bool before_client(Filter& filter, const Call& call) {
   const Arguments& arguments = call.arguments;
   if (filter.foresee(call) == Access::Verdict::refused) return false;
+  if (arguments.has(1, "pause")) filter.fence.pause_begins();
   if (bool& state = call.client.no_touch; arguments.has(1, "no-touch"))
     state = arguments.has(2, "on") || (state && (call.client.in_transaction || !arguments.has(2, "off")));
   // A server outside of cluster mode would send who can that to its primary by a name of its own.

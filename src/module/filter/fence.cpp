@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 
 #include <string>
+#include <utility>
 
 #include "module/filter/command_table.hpp"
 #include "runtime/node.hpp"
@@ -100,6 +101,11 @@ bool Fence::before_sleep(const core::RoutingTable& table, Instant now) {
   others_closed_ = replicas_shut_ = late_ = false;
   shut_client_ = 0;
   return late;
+}
+
+void Fence::watch_pause(const core::RoutingTable& table) {
+  const bool was_paused = std::exchange(paused_, api_.writes_are_paused());
+  if ((was_paused || paused_) && table.slotless && table.served[0]) window_.served(table);
 }
 
 void Fence::cut_off() {

@@ -36,8 +36,9 @@ class Fence {
     plain_ = true;
     if (late_) look_behind(table);
   }
-  // In the next turn, without coming by the filter.
-  void may_run(const core::RoutingTable& table) { window_.served(table); }
+  // In a set the server itself keeps what CLIENT PAUSE puts off, and runs it past the filter in the turn behind the pause.
+  void pause_begins() { paused_ = true; }
+  void watch_pause(const core::RoutingTable& table);  // at the end of each turn
   // With io-threads replies leave as soon as a command is over, not when the loop sleeps.
   void replies_leave_at_once(bool at_once) { at_once_ = at_once; }
   // Then the deadline is read once more when what runs now is over, before the server writes its reply.
@@ -71,6 +72,7 @@ class Fence {
   core::FenceWindow window_;
   const core::RoutingTable* table_ = nullptr;
   bool at_once_ = false;
+  bool paused_ = false;
   bool looks_behind_ = false;
   bool plain_ = false;  // the last that was served
   bool late_ = false;   // something was, since the loop slept

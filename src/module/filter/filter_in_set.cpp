@@ -38,6 +38,7 @@ void Filter::on_data_in_set(const Call& call) {
   const Command& command = call.command;
   ClientState& client = call.client;
   const bool writes = command.write || command.may_write;
+  client.watching |= command.special == Special::watch;
   if (client.in_transaction) {
     client.transaction_slot = 0;
     client.transaction_writes |= writes;
@@ -66,7 +67,6 @@ void Filter::let_into_set(const Call& call, Instant now) {
   if (command.plain) return fence.served_plain(table);
   fence.served(table);
   if (command.script) inner.transaction_begins(ClientState::no_slot, true);
-  if (command.special == Special::watch) call.client.watching = true;
   // It may wait on while writes are held, since nothing comes for it then.
   if (command.blocking && !is_paused()) call.client.waiting_slot = 0;
 }
