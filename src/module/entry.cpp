@@ -102,6 +102,7 @@ bool follow_keys_of_others(Ctx* ctx) {
     others = name != module_name && name != "lua";  // the server's own
   }
   host().confirmations().beside_others(others);
+  if (others) host().hear_of_values();
   return !others || api.SubscribeToServerEvent(ctx, event::key, on_key) == api_ok;
 }
 void on_module(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
@@ -133,7 +134,7 @@ bool subscribe(Ctx* ctx) {
     if (api.SubscribeToServerEvent(ctx, which, function) != api_ok) return false;
   }
   return follow_keys_of_others(ctx) &&
-         api.SubscribeToKeyspaceEvents(ctx, notify::writes | notify::new_key | notify::loaded,
+         api.SubscribeToKeyspaceEvents(ctx, notify::removals | notify::new_key | notify::loaded,
                                        on_notification) == api_ok &&
          api.RegisterInfoFunc(ctx, on_info) == api_ok &&
          api.RegisterCommandFilter(ctx, on_filter, filter_no_self) &&
@@ -177,9 +178,9 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
   if (error = what_is_missing(loaded->api, ctx, try_filter); !error.empty()) return false;
   if (!register_configs(api, ctx, loaded->own, error)) return false;
   const Host::Callbacks callbacks{
-      on_turn,          on_signal,  {waiting_answer, waiting_time_out, waiting_over, waiting_gone},
-      call_unblocked,   late_reply, run_due,
-      on_command_result};
+      on_turn,           on_signal,      {waiting_answer, waiting_time_out, waiting_over, waiting_gone},
+      call_unblocked,    late_reply,     run_due,
+      on_command_result, on_notification};
   loaded->host = Host::start(api, api.GetDetachedThreadSafeContext(ctx), loaded->own, callbacks, error);
   if (!loaded->host) return false;
   const bool has_commands = loaded->host->create_commands(ctx, order);

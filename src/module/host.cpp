@@ -276,6 +276,7 @@ void Host::pump() {
   if (slotless_ != core_.routing().slotless) slots_changed();
   filter_.step_down.review(now);
   confirmations_.begin();
+  if (confirmations_.watches() || fence_.replies_leave_at_once()) hear_of_values();
   held_.review(core_.routing().builds);
   blocking_.review(ctx_);
   usage_.review(core_.routing());
@@ -304,6 +305,7 @@ void Host::before_sleep() {
   fence_.watch_pause(core_.routing());
   if (filter_.step_down.part_with_answered()) loop_.wake();
   if (confirmations_.look(runtime::instant_now())) pump();
+  if (confirmations_.watches() || (!slotless_ && filter_.is_paused())) hear_of_values();
   recheck_waiting();  // who is redirected hears it before a change of role ends all waits in the server's
                       // words
   if (waiting_.answers_due()) {
@@ -383,7 +385,10 @@ void Host::perform(core::EngineAction& action) {
                  [&](const core::DropSlots& drop) { keys_.dropper.drop(drop.slots); },
                  [&](const core::FlushAll&) { engine_.flush_all(); },
                  [&](const core::ListKeys&) {},  // pump() has seen to it
-                 [&](const core::BeginExport& begin) { keys_.exports.begin(begin); },
+                 [&](const core::BeginExport& begin) {
+                   hear_of_values();
+                   keys_.exports.begin(begin);
+                 },
                  [&](const core::PullExport& pull) { keys_.exports.pull(pull); },
                  [&](const core::EndExport& end) { keys_.exports.end(end.transfer); },
                  [&](const core::EmptySlots& empty) {
@@ -403,36 +408,6 @@ void Host::perform(core::EngineAction& action) {
              action);
   situation_.native_replica = engine_.native_replica();
   situation_.exporting = keys_.exports.active();
-}
-
-void Host::work_on_keys(Instant now) {
-  keys_.index.step(ctx_, keys_.counts(), now);
-  if (!slotless_) keys_.count_by_index();
-  listings_.review(now);
-  scan_.review();
-  if (keys_.dropper.working()) keys_.dropper.keep_what_came_back(core_.routing());
-  if (keys_.dropper.working() && !situation_.native_replica && !situation_.loading) {
-    keys_.dropper.step(ctx_);
-    wrote_before_sleep_ = true;
-  }
-  if (keys_.index.working()) loop_.wake();
-}
-
-// Slots on their way, a bounded step.
-void Host::move_slots(Instant now) {
-  if (situation_.native_replica || situation_.loading) {
-    keys_.exports.end_all();
-    keys_.imports.clear();
-    return imported_.clear();
-  }
-  for (const auto& answer : keys_.exports.step(ctx_))
-    core_.on_exported(now, answer.transfer, answer.keys, answer.over, answer.error);
-  if (keys_.imports.working()) {
-    for (auto& answer : keys_.imports.step(ctx_, now, keys_.counts())) imported_.push_back(std::move(answer));
-    wrote_before_sleep_ = true;
-  }
-  pump();
-  if (keys_.exports.working() || keys_.imports.working() || !imported_.empty()) loop_.wake();
 }
 
 void Host::arm(Instant now) {

@@ -54,6 +54,7 @@ class Host {
     UnblockedFunction call_unblocked, late_reply;
     TimerFunction run_due;
     EventFunction command_result;
+    NotificationFunction notification;
   };
 
   // `ctx` lives as long as the server. On failure null and what to do about it.
@@ -81,6 +82,7 @@ class Host {
     clients_.disconnect(client);
   }
   void key_written(Ctx* ctx, String* key, bool evicted);
+  void hear_of_values();  // from now on: of every key that is written, not only of those that come and go
   void emptied();
   void swapped();  // two databases
   void loading_changed(std::uint64_t what);
@@ -204,7 +206,7 @@ class Host {
   bool starting_load_ = false, warned_of_search_ = false, replica_fields_known_ = false;
   Instant next_pulse_{}, next_beat_{};
   core::EngineReport reported_;
-  bool beat_ = false, ended_ = false;
+  bool beat_ = false, ended_ = false, hears_of_values_ = false;
   bool slotless_ = false;        // keys are not counted by slot
   bool counted_behind_ = false;  // as a replica, which may have got commands over several slots after that
 };

@@ -5,14 +5,15 @@ from servers import Server
 
 
 class DataSet:
-    """`sentinels`: each gets a Sentinel port, its `sentinel_port`. Nothing runs before start()."""
+    """`sentinels`: each gets a Sentinel port, its `sentinel_port`. `of`: servers that are made already. Nothing runs before start()."""
 
-    def __init__(self, servers=2, arbiters=1, config=None, sentinels=False, version=None):
+    def __init__(self, servers=2, arbiters=1, config=None, sentinels=False, version=None, of=None):
         self.folder = new_folder()
-        self.servers = [Server(self.folder, f"s{i}", version=version, native=False) for i in range(servers)]
-        self.arbiters = [Server(self.folder, f"a{i}", config={"swim.arbiter": "yes"}, version=version, native=False)
-                         for i in range(arbiters)]
-        self.all = self.servers + self.arbiters
+        names = [f"s{i}" for i in range(servers)] + [f"a{i}" for i in range(arbiters)]
+        self.all = list(of or (Server(self.folder, name, version=version, native=False) for name in names))
+        self.servers, self.arbiters = self.all[:servers], self.all[servers:]
+        for arbiter in self.arbiters:
+            arbiter.config["swim.arbiter"] = "yes"
         self.config = {"swim.slots": "no", "swim.seeds": ",".join(f"{s.host}:{s.port}" for s in self.all)} | (config or {})
         for server in self.all:
             server.config |= self.config

@@ -118,10 +118,12 @@ def counter(server, name):
     return int(server.client()("INFO", "swim").split(f"swim_{name}:")[1].split("\r")[0])
 
 
-def run(version, configuration):
-    print(f"-- valkey {version}", *configuration)
+def run(version, configuration, traced=True):
+    """Beside the module that traces, the fence hears of every write; alone it does not."""
+    print(f"-- valkey {version}", *configuration, "" if traced else "alone")
     server = Server(version, configuration)
-    server.configuration.append(f"loadmodule {pathlib.Path(MODULE).parent}/trace_module.so {server.directory}")
+    if traced:
+        server.configuration.append(f"loadmodule {pathlib.Path(MODULE).parent}/trace_module.so {server.directory}")
     with server:
         serve_all_slots(server)
         acknowledged = stopped_with_a_pipeline(server)
@@ -131,7 +133,8 @@ def run(version, configuration):
         # They are refused or cut off, unless the lease is renewed before they run.
         ran = {e.number: e for e in executions(types.SimpleNamespace(folder=server.directory))}
         late = [i for i in acknowledged if i not in ran or ran[i].at >= ran[i].lease_until]
-        check.equal(f"of {len(acknowledged)} acknowledged writes those that ran without a lease", late, [])
+        if traced:
+            check.equal(f"of {len(acknowledged)} acknowledged writes those that ran without a lease", late, [])
         wait_until(lambda: server.client().ask("SET", "x", "1") == "OK", 10)
         check.equal("the node serves again", server.client().ask("GET", "x"), "1")
         for transaction in (False, True):
@@ -169,4 +172,5 @@ for one in VERSIONS if len(sys.argv) < 2 else sys.argv[1:]:
     run(one, [])
     if one in THREADS:
         run(one, THREADS[one])
+run(one, [], traced=False)
 check.finish()

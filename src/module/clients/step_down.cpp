@@ -8,7 +8,6 @@ namespace vswim::module {
 void StepDown::review(Instant now) {
   constexpr Duration until_all_know = seconds(1);
   const bool led = std::exchange(leads_, table_.served[0]);
-  has_led_ |= led;
   const bool follows = table_.replica_here || table_.outside;
   recent_until_ = follows ? std::min(recent_until_, now + until_all_know) : Instant::never();
   if (table_.slotless && led && !leads_) fence_.close_all([](const auto&, const auto&) { return true; });

@@ -17,8 +17,6 @@ class StepDown {
       : api_(api), ctx_(ctx), table_(table), fence_(fence) {}
 
   void review(Instant now);  // Core has worked
-  // It has stepped down, and knows of no successor.
-  bool is_adrift() const { return has_led_ && !leads_ && recent_until_ == Instant::never(); }
   // A client may have been sent here by somebody who did not know yet. A server that starts may have been the primary, too.
   bool is_recent(Instant now) const { return now < recent_until_; }
   // Its connection ends behind the reply that it is about to get.
@@ -31,7 +29,7 @@ class StepDown {
   Ctx* ctx_;
   const core::RoutingTable& table_;
   Fence& fence_;
-  bool leads_ = false, has_led_ = false;
+  bool leads_ = false;
   Instant recent_until_ = Instant::never();
   std::set<std::uint64_t> asked_, answered_;
 };

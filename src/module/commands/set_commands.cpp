@@ -19,10 +19,13 @@ bool refuse_in_set(Filter& filter, const Call& call) {
   return true;
 }
 
-// Only a transaction of this module's can wait: for replicas behind EXEC, or for the end of a hand-over before it.
+// Only a transaction of this module's can have errors of this module's in it, or wait: for replicas behind EXEC, or for the end of a
+// hand-over before it.
 bool before_multi_in_set(Filter& filter, const Call& call) {
-  if (filter.confirms(call.client) || filter.table.writes_held || filter.table.arriving)
-    return before_multi(filter, call);
+  const auto decision = filter.router.decide_in_set(true, filter.fence.about_now(filter.table));
+  if (decision == core::Decision::clusterdown) filter.step_down.part_with(call.client.id);
+  const bool confirms = filter.confirms(call.client) || call.client.confirms == ClientState::Confirms::yes;
+  if (confirms || decision != core::Decision::serve) return before_multi(filter, call);
   call.client.in_transaction = true;
   return true;
 }

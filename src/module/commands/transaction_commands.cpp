@@ -159,9 +159,12 @@ void queue(Filter& filter, const Call& call) {
   }
   const Call queued{call.arguments, *part, call.client, call.client.own_asking};
   const std::string text = refusal_to_queue(filter, queued);
-  text.empty() ? filter.replacement.order(queued, Order::queue,
-                                          filter.router.checks_of(*part, call.arguments) | Checks::quiet)
-               : filter.replacement.refuse(queued, text, part->no_multi);
+  // A replica that is about to be primary would refuse a write, for which EXEC waits.
+  const unsigned spared = filter.table.arriving ? Checks::write | Checks::deny_oom : 0U;
+  text.empty()
+      ? filter.replacement.order(queued, Order::queue,
+                                 (filter.router.checks_of(*part, call.arguments) & ~spared) | Checks::quiet)
+      : filter.replacement.refuse(queued, text, part->no_multi);
 }
 
 }  // namespace

@@ -6,9 +6,20 @@
 #include <utility>
 
 #include "module/filter/command_table.hpp"
+#include "runtime/kernel_tick.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {
+
+Instant Fence::about_now(const core::RoutingTable& table) {
+  constexpr Duration far = milliseconds(50);
+  const std::int64_t tick = runtime::kernel_tick();
+  if (tick != tick_ || at_once_ || !window_.open() || looked_at_ + far >= table.lease_until) {
+    tick_ = tick;
+    looked_at_ = runtime::instant_now();
+  }
+  return looked_at_;
+}
 
 void Fence::look_behind(const core::RoutingTable& table) {
   if (!at_once_ || looks_behind_) return;

@@ -24,6 +24,9 @@ class Fence {
   Fence(const Api& api, Ctx* ctx, ClientTable& clients, const Log& log)
       : api_(api), ctx_(ctx), clients_(clients), log_(log) {}
 
+  // The time for a command that cannot let replies out while it runs. Far from the lease's end one look at the clock does for all
+  // of a turn, until the kernel ticks. Should that ever be wrong, before_sleep() lets nothing of them leave.
+  Instant about_now(const core::RoutingTable& table);
   void served(const core::RoutingTable& table) {
     window_.served(table);
     plain_ = false;
@@ -41,6 +44,7 @@ class Fence {
   void watch_pause(const core::RoutingTable& table);  // at the end of each turn
   // With io-threads replies leave as soon as a command is over, not when the loop sleeps.
   void replies_leave_at_once(bool at_once) { at_once_ = at_once; }
+  bool replies_leave_at_once() const { return at_once_; }
   // Then the deadline is read once more when what runs now is over, before the server writes its reply.
   void look_behind(const core::RoutingTable& table);
   // The filter met the first late command of this turn. It cannot tell whether an earlier command of the same
@@ -73,6 +77,8 @@ class Fence {
   const core::RoutingTable* table_ = nullptr;
   bool at_once_ = false;
   bool paused_ = false;
+  Instant looked_at_{};
+  std::int64_t tick_ = 0;  // at that look
   bool looks_behind_ = false;
   bool plain_ = false;  // the last that was served
   bool late_ = false;   // something was, since the loop slept

@@ -144,6 +144,10 @@ void Filter::runs_now(std::uint64_t client, Instant owned_at, bool asking) {
   if (owned_at != Instant{}) fence.served(table);
 }
 
+Instant Filter::time_for(const Command& command) {
+  return command.script ? runtime::instant_now() : fence.about_now(table);
+}
+
 // Nothing about it is special, and its slot is served here as ever.
 bool Filter::passes_at_once(const Call& call) {
   const Command& command = call.command;
@@ -155,7 +159,7 @@ bool Filter::passes_at_once(const Call& call) {
   for (int i = command.first + command.step; i <= last; i += command.step) {
     if (core::key_slot(call.arguments[i]) != slot) return false;
   }
-  const Instant now = runtime::instant_now();
+  const Instant now = fence.about_now(table);
   if (!core::serves_as_ever(table, slot, now) || is_paused()) return false;
   // The server holds the reply of a write that it tells of.
   const bool tells = command.write && !command.silent;
@@ -188,7 +192,7 @@ void Filter::on_keys(const Call& call) {
   const Router::KeySlots keys = router.slots_of(command, call.arguments);
   if (keys.slot == ClientState::no_slot) return on_keyless(call);
   if (client.in_transaction && command.no_multi) return;  // the server refuses it
-  const Instant now = runtime::instant_now();
+  const Instant now = time_for(command);
   Verdict verdict = router.judge_keys(call, keys, now);
   // Only the server can do it, and EXEC, or the slot's leaving, is judged anew.
   const bool binds = command.special == Special::watch || (command.pubsub && command.noscript);
@@ -249,7 +253,7 @@ void Filter::on_keyless(const Call& call) {
     client.transaction_flushes |= command.may_flush();
     return;
   }
-  const Instant now = runtime::instant_now();
+  const Instant now = time_for(command);
   const Verdict verdict = router.judge_keyless(call, now);
   if (verdict.decision != Decision::serve) return stop(call, verdict);
   if (publishes)

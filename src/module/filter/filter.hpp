@@ -140,6 +140,7 @@ class Filter {
   void drop_order_word(ClientState& client) const;
   void on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments);
   bool is_stream(std::uint64_t id);
+  Instant time_for(const Command& command);
   bool passes_at_once(const Call& call);
   bool is_treated(const Call& call);  // true: nothing is left to do
   void on_keys(const Call& call);

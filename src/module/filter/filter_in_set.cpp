@@ -25,8 +25,8 @@ void Filter::in_set(const Call& call) {
   if (part->subscribes) {
     client.may_be_subscribed = true;
     // It would hear nothing, and not know.
-    const bool hears = situation.native_replica ? !step_down.is_adrift() : table.served[0];
-    if (!hears && !table.arriving) stop_in_set(whole, router.refusal_in_set(false));
+    if (router.decide_in_set(false, runtime::instant_now()) == Decision::clusterdown)
+      stop_in_set(whole, router.refusal_in_set(false));
   } else if (part->needs_data()) {
     on_data_in_set(whole);
   } else {
@@ -43,9 +43,10 @@ void Filter::on_data_in_set(const Call& call) {
     client.transaction_slot = 0;
     client.transaction_writes |= writes;
   }
-  const Instant now = runtime::instant_now();
+  const Instant now = time_for(command);
   if (core::leads_set(table, now) && !table.writes_held && !confirms(client)) return let_into_set(call, now);
 
+  if (situation.loading) return;  // the server says so
   if (client.in_transaction && !in_server_transaction(api, client)) client.end_transaction();
   const Verdict verdict = router.judge(call);
   // Only the server can watch, and EXEC is judged anew.
@@ -73,6 +74,8 @@ void Filter::let_into_set(const Call& call, Instant now) {
 
 void Filter::stop_in_set(const Call& call, const Verdict& verdict) {
   if (verdict.decision != Decision::hold) {
+    if (call.client.in_transaction && !situation.native_replica)
+      hang_up(call.client);  // the lease has just ended
     if (step_down.is_recent(runtime::instant_now())) step_down.part_with(call.client.id);
   } else if (call.command.blocking && on_blocking(call, 0, true)) {
     return;

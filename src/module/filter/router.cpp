@@ -161,7 +161,9 @@ bool Router::holds(const Call& call) {
 
 Decision Router::decide_in_set(bool write, Instant now) const {
   if (table_.arriving || table_.settling[0]) return Decision::hold;
-  if (situation_.native_replica) return Decision::serve;
+  // A former primary is a replica of nobody after a start, or behind the fence. Its clients would take what it has for the newest.
+  if (situation_.native_replica)
+    return table_.named_elsewhere || table_.outside ? Decision::serve : Decision::clusterdown;
   if (!core::leads_set(table_, now)) return Decision::clusterdown;
   return write && table_.writes_held ? Decision::hold : Decision::serve;
 }
@@ -183,7 +185,7 @@ Verdict Router::judge_in_set(const Call& call, Instant now) {
   const bool write = command.write || command.may_write;
   const Decision decision = decide_in_set(write, now);
   if (decision == Decision::hold) return {decision, held_text};
-  if (situation_.native_replica) {
+  if (situation_.native_replica && decision == Decision::serve) {
     // With replica-read-only no a former primary would go on acknowledging writes.
     const bool unguarded = command.write && (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0;
     return unguarded || call.client.confirms == ClientState::Confirms::yes ? refusal_in_set(write)

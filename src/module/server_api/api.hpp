@@ -93,7 +93,9 @@ namespace notify {
 constexpr int generic = 1 << 2, string = 1 << 3, list = 1 << 4, set = 1 << 5, hash = 1 << 6, zset = 1 << 7,
               expired = 1 << 8, evicted = 1 << 9, stream = 1 << 10, loaded = 1 << 12, module = 1 << 13,
               new_key = 1 << 14;
-constexpr int writes = generic | string | list | set | hash | zset | expired | evicted | stream | module;
+// A command that takes the last element of a key tells that as "del", which is generic.
+constexpr int removals = generic | expired | evicted | module,
+              values = string | list | set | hash | zset | stream;
 }  // namespace notify
 namespace reply_type {
 constexpr int unknown = -1, string = 0, error = 1, integer = 2, array = 3, null = 4, map = 5, set = 6,
