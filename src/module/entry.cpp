@@ -102,7 +102,7 @@ bool follow_keys_of_others(Ctx* ctx) {
     others = name != module_name && name != "lua";  // the server's own
   }
   host().confirmations().beside_others(others);
-  if (others) host().hear_of_values();
+  host().listen_to_keys();
   return !others || api.SubscribeToServerEvent(ctx, event::key, on_key) == api_ok;
 }
 void on_module(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
@@ -133,10 +133,7 @@ bool subscribe(Ctx* ctx) {
   for (const auto& [which, function] : events) {
     if (api.SubscribeToServerEvent(ctx, which, function) != api_ok) return false;
   }
-  return follow_keys_of_others(ctx) &&
-         api.SubscribeToKeyspaceEvents(ctx, notify::removals | notify::new_key | notify::loaded,
-                                       on_notification) == api_ok &&
-         api.RegisterInfoFunc(ctx, on_info) == api_ok &&
+  return follow_keys_of_others(ctx) && api.RegisterInfoFunc(ctx, on_info) == api_ok &&
          api.RegisterCommandFilter(ctx, on_filter, filter_no_self) &&
          api.RegisterCommandFilter(ctx, on_filter_during_call, 0);
 }

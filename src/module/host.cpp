@@ -276,7 +276,7 @@ void Host::pump() {
   if (slotless_ != core_.routing().slotless) slots_changed();
   filter_.step_down.review(now);
   confirmations_.begin();
-  if (confirmations_.watches() || fence_.replies_leave_at_once()) hear_of_values();
+  listen_to_keys();
   held_.review(core_.routing().builds);
   blocking_.review(ctx_);
   usage_.review(core_.routing());
@@ -305,7 +305,7 @@ void Host::before_sleep() {
   fence_.watch_pause(core_.routing());
   if (filter_.step_down.part_with_answered()) loop_.wake();
   if (confirmations_.look(runtime::instant_now())) pump();
-  if (confirmations_.watches() || (!slotless_ && filter_.is_paused())) hear_of_values();
+  listen_to_keys();
   recheck_waiting();  // who is redirected hears it before a change of role ends all waits in the server's
                       // words
   if (waiting_.answers_due()) {
@@ -386,8 +386,8 @@ void Host::perform(core::EngineAction& action) {
                  [&](const core::FlushAll&) { engine_.flush_all(); },
                  [&](const core::ListKeys&) {},  // pump() has seen to it
                  [&](const core::BeginExport& begin) {
-                   hear_of_values();
                    keys_.exports.begin(begin);
+                   listen_to_keys();
                  },
                  [&](const core::PullExport& pull) { keys_.exports.pull(pull); },
                  [&](const core::EndExport& end) { keys_.exports.end(end.transfer); },

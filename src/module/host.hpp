@@ -82,7 +82,7 @@ class Host {
     clients_.disconnect(client);
   }
   void key_written(Ctx* ctx, String* key, bool evicted);
-  void hear_of_values();  // from now on: of every key that is written, not only of those that come and go
+  void listen_to_keys();
   void emptied();
   void swapped();  // two databases
   void loading_changed(std::uint64_t what);
@@ -206,7 +206,8 @@ class Host {
   bool starting_load_ = false, warned_of_search_ = false, replica_fields_known_ = false;
   Instant next_pulse_{}, next_beat_{};
   core::EngineReport reported_;
-  bool beat_ = false, ended_ = false, hears_of_values_ = false;
+  bool beat_ = false, ended_ = false;
+  int listens_to_ = 0;           // kinds of notifications
   bool slotless_ = false;        // keys are not counted by slot
   bool counted_behind_ = false;  // as a replica, which may have got commands over several slots after that
 };

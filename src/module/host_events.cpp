@@ -6,7 +6,6 @@
 #include "module/host.hpp"
 #include "module/replication/own_server.hpp"
 #include "module/server_api/command_catalogue.hpp"
-#include "module/server_api/databases.hpp"
 #include "module/server_api/requirements.hpp"
 
 namespace vswim::module {
@@ -65,41 +64,6 @@ void Host::emptied() {
   if (situation_.native_replica || situation_.loading) return;
   core_.on_emptied(runtime::instant_now());
   loop_.wake();
-}
-
-void Host::swapped() {
-  confirmations_.emptied();
-  if (!slotless_) count_anew();  // the last writes of a set, on their way to a replica
-}
-
-void Host::count_anew() {
-  keys_.index.drop();
-  keys_.counters.guess(api_.DbSize(ctx_));
-  if (!slotless_) keys_.count_by_index();
-  loop_.wake();
-}
-
-// A cluster would run, in another database or over several slots, what a set has let clients begin.
-void Host::slots_changed() {
-  slotless_ = core_.routing().slotless;
-  count_anew();
-  counted_behind_ = !slotless_ && situation_.native_replica;
-  if (slotless_) return log_.notice("clients see one data set without slots");
-  log_.notice(
-      "clients see a cluster: swim.slots no has no effect after CLUSTER ENABLE, or with several shards");
-  fence_.close_all([&](const ClientState& client, const ListedClient& listed) {
-    return listed.database != 0 || listed.blocked || listed.shard_channels > 0 || client.in_transaction ||
-           client.own_transaction;
-  });
-}
-
-std::string Host::other_databases() const {
-  std::string text;
-  each_database(api_, ctx_, [&](int number, std::uint64_t keys) {
-    if (number != 0)
-      text += (text.empty() ? "" : ", ") + std::to_string(keys) + " in database " + std::to_string(number);
-  });
-  return text;
 }
 
 void Host::loading_changed(std::uint64_t what) {

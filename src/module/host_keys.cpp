@@ -3,16 +3,63 @@
 
 #include "base/assert.hpp"
 #include "module/host.hpp"
+#include "module/server_api/databases.hpp"
 
 namespace vswim::module {
 
-// To tell of a value costs the server a fifth of a SET, and no release lets a module stop listening. So it begins when it is needed:
-// for confirmed writes, for slots that are copied, and for the fence where a write may come past the filter (other modules, CLIENT
-// PAUSE) or its reply leave before the loop sleeps (io-threads).
-void Host::hear_of_values() {
-  if (std::exchange(hears_of_values_, true)) return;
-  VSWIM_ASSERT(api_.SubscribeToKeyspaceEvents(ctx_, notify::values, callbacks_.notification) == api_ok,
-               "the server does not tell of written keys");
+// Each notification costs the server time, and no release lets a module stop listening. So it begins when it is needed. A cluster
+// counts keys. Every write has to be known to confirm it, to copy its slot, and to the fence where it may come past the filter (other
+// modules, CLIENT PAUSE) or its reply may leave before the loop sleeps (io-threads).
+void Host::listen_to_keys() {
+  int wanted = notify::expired | notify::evicted;
+  if (!slotless_) wanted |= notify::removals | notify::new_key | notify::loaded;
+  if (confirmations_.watches() || confirmations_.is_beside_others() || keys_.exports.active() ||
+      fence_.replies_leave_at_once() || (!slotless_ && filter_.is_paused()))
+    wanted |= notify::removals | notify::values;
+  situation_.deaf = slotless_ && notifications_select(api_);
+  if (situation_.deaf) wanted = notify::evicted;  // never inside of a command
+  wanted &= ~listens_to_;
+  listens_to_ |= wanted;
+  if (wanted == 0) return;
+  VSWIM_ASSERT(api_.SubscribeToKeyspaceEvents(ctx_, wanted, callbacks_.notification) == api_ok,
+               "the server does not tell of keys");
+}
+
+void Host::swapped() {
+  confirmations_.emptied();
+  if (!slotless_) count_anew();  // the last writes of a set, on their way to a replica
+}
+
+void Host::count_anew() {
+  keys_.index.drop();
+  keys_.counters.guess(api_.DbSize(ctx_));
+  if (!slotless_) keys_.count_by_index();
+  loop_.wake();
+}
+
+// A cluster would run, in another database or over several slots, what a set has let clients begin.
+void Host::slots_changed() {
+  slotless_ = core_.routing().slotless;
+  count_anew();
+  counted_behind_ = !slotless_ && situation_.native_replica;
+  if (slotless_ && notifications_select(api_) && (listens_to_ & notify::generic) != 0)
+    log_.warning("restart this server: in its release MOVE and COPY go wrong once it has been in a cluster");
+  if (slotless_) return log_.notice("clients see one data set without slots");
+  log_.notice(
+      "clients see a cluster: swim.slots no has no effect after CLUSTER ENABLE, or with several shards");
+  fence_.close_all([&](const ClientState& client, const ListedClient& listed) {
+    return listed.database != 0 || listed.blocked || listed.shard_channels > 0 || client.in_transaction ||
+           client.own_transaction;
+  });
+}
+
+std::string Host::other_databases() const {
+  std::string text;
+  each_database(api_, ctx_, [&](int number, std::uint64_t keys) {
+    if (number != 0)
+      text += (text.empty() ? "" : ", ") + std::to_string(keys) + " in database " + std::to_string(number);
+  });
+  return text;
 }
 
 void Host::work_on_keys(Instant now) {

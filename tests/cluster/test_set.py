@@ -8,8 +8,9 @@ from sets import DataSet
 from test_metrics import Metrics, name_of
 
 AT_PRIMARY = """
+SET heard 1; WAIT 1 0
 MSET a 1 b 2 c 3; MGET a b c; RENAME a b; SADD s 1; SUNIONSTORE u s t; RPUSH l 2 1; SORT l BY w_* GET # GET o_*; DEL b u
-SELECT 3; SET k three; MOVE k 4; COPY k j DB 5; SWAPDB 4 0; SELECT 0; GET k; DBSIZE; SCAN 0; KEYS *; SELECT 99; CONFIG GET databases
+SELECT 3; SET k three; COPY k j DB 5; MOVE k 4; EXISTS k; SWAPDB 4 0; SELECT 0; GET k; DBSIZE; SCAN 0; KEYS *; SELECT 99; CONFIG GET databases
 MULTI; SET x 1; SELECT 2; SET y 2; CLIENT SETNAME n; PUBLISH c m; EXEC; GET y; CLIENT GETNAME
 WATCH x y; MULTI; INCR x; INCR y; EXEC; MULTI; NOSUCH; EXEC; MULTI; MULTI; DISCARD; EXEC; MULTI x; SET x 1
 EVAL return{redis.call('SET','p',1),redis.call('SELECT',6),redis.call('MSET','q',1,'r',2),redis.call('PUBLISH','c','m')} 0

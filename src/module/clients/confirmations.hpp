@@ -46,6 +46,7 @@ class Confirmations {
   void hold_reply(Ctx* ctx);
   // Of all modules the server lets only one hold a reply, and others may want to.
   void beside_others(bool others) { beside_others_ = others; }
+  bool is_beside_others() const { return beside_others_; }
   // Whether somebody may want to know which slots were written.
   bool watches() const { return watches_; }
   void wrote(core::Slot slot);

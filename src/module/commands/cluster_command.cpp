@@ -6,6 +6,7 @@
 #include "base/overloaded.hpp"
 #include "core/commands/command_table.hpp"
 #include "module/host.hpp"
+#include "module/server_api/databases.hpp"
 
 namespace vswim::module {
 
@@ -39,6 +40,9 @@ std::string refusal_for_keys(Host& host, const Arguments& a) {
                         : "ERR a cluster has database 0 only, and there are other keys: " + keys +
                               ". MOVE or delete them first";
   }
+  if (a.has(1, "disable") && notifications_select(a.api))
+    return "ERR with this release of the server MOVE and COPY would go wrong after that: it takes 8.0, or "
+           "9.1.2 and later";
   const bool counts = a.has(1, "countkeysinslot") || a.has(1, "getkeysinslot") || a.has(1, "slot-stats") ||
                       a.has(1, "setslot");
   return counts && host.keyspace().counters.guessed().any()

@@ -58,14 +58,16 @@ void Filter::on_data_in_set(const Call& call) {
     if (command.script) inner.transaction_begins(ClientState::no_slot, true);
     return;
   }
-  if (passes_at_once(call) || (!command.pubsub && awaits_replicas(call, ClientState::no_slot))) return;
+  if ((!situation.deaf && passes_at_once(call)) ||
+      (!command.pubsub && awaits_replicas(call, ClientState::no_slot)))
+    return;
   let_into_set(call, now);
 }
 
 void Filter::let_into_set(const Call& call, Instant now) {
   const Command& command = call.command;
   inner.let_through(now);
-  if (command.plain) return fence.served_plain(table);
+  if (command.plain && !situation.deaf) return fence.served_plain(table);
   fence.served(table);
   if (command.script) inner.transaction_begins(ClientState::no_slot, true);
   // It may wait on while writes are held, since nothing comes for it then.

@@ -19,6 +19,7 @@ namespace vswim::module {
 struct Situation {              // kept up to date by the host
   bool native_replica = false;  // the server replicates from somebody
   bool loading = false, arbiter = false;
+  bool deaf = false;  // the server tells of no write (server_api/databases.hpp)
   bool allow_reads_when_down = false;
   bool allow_pubsubshard_when_down = true;
   bool counting_usage = false;  // of slots: somebody looks at a client before each of its commands

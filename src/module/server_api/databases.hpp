@@ -16,6 +16,13 @@ void each_database(const Api& api, Ctx* ctx, Visit visit) {
   api.SelectDb(ctx, 0);
 }
 
+// From 8.1 on a server tells modules of a key through the client whose command runs, and selects the key's database for that. 8.1.1
+// leaves it selected, so that MOVE and COPY take their client along and are replicated wrongly; 9.1.2 is known not to.
+inline bool notifications_select(const Api& api) {
+  const int version = api.GetServerVersion();
+  return version >= 0x00080100 && version < 0x00090102;
+}
+
 inline int database_of(const Api& api, std::uint64_t client) {
   ClientInfo info;
   return api.GetClientInfoById(&info, client) == api_ok ? info.database : 0;
