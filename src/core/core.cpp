@@ -211,7 +211,7 @@ void dispatch(Machine& m, const contract::Event& event) {
 }
 
 void housekeeping(Machine& m) {
-  m.next_second = m.now + housekeeping_interval;
+  m.next_second = m.now + housekeeping_interval / (is_finding_place(m) ? 3 : 1);
   publish_offset(m);
   resolve_epoch_ties(m);
   advise_rank(m);

@@ -5,7 +5,8 @@ from servers import Server
 
 
 class DataSet:
-    """`sentinels`: each gets a Sentinel port, its `sentinel_port`. `of`: servers that are made already. Nothing runs before start()."""
+    """`sentinels`: each gets a Sentinel port, its `sentinel_port`. `of`: servers that are made already.
+    Nothing runs before start()."""
 
     def __init__(self, servers=2, arbiters=1, config=None, sentinels=False, version=None, of=None):
         self.folder = new_folder()
@@ -44,7 +45,8 @@ class DataSet:
         """All that run have the data, and the set would survive the loss of its primary."""
         def whole():
             linked = all(s.replication().get("master_link_status") == "up" for s in self.replicas())
-            return linked and (len(self.all) < 3 or self.primary().fields("SWIM.CLUSTER", "INFO")["swim_automatic_failover"] == "yes")
+            survives = self.primary().fields("SWIM.CLUSTER", "INFO")["swim_automatic_failover"] == "yes"
+            return linked and (survives or len(self.all) < 3)
 
         wait_until(whole, "the set is whole", 60)
 

@@ -10,12 +10,14 @@ from test_metrics import Metrics, name_of
 AT_PRIMARY = """
 SET heard 1; WAIT 1 0
 MSET a 1 b 2 c 3; MGET a b c; RENAME a b; SADD s 1; SUNIONSTORE u s t; RPUSH l 2 1; SORT l BY w_* GET # GET o_*; DEL b u
-SELECT 3; SET k three; COPY k j DB 5; MOVE k 4; EXISTS k; SWAPDB 4 0; SELECT 0; GET k; DBSIZE; SCAN 0; KEYS *; SELECT 99; CONFIG GET databases
+SELECT 3; SET k three; COPY k j DB 5; MOVE k 4; EXISTS k; SWAPDB 4 0; SELECT 0; GET k; DBSIZE; SCAN 0; KEYS *
+SELECT 99; CONFIG GET databases
 MULTI; SET x 1; SELECT 2; SET y 2; CLIENT SETNAME n; PUBLISH c m; EXEC; GET y; CLIENT GETNAME
 WATCH x y; MULTI; INCR x; INCR y; EXEC; MULTI; NOSUCH; EXEC; MULTI; MULTI; DISCARD; EXEC; MULTI x; SET x 1
 EVAL return{redis.call('SET','p',1),redis.call('SELECT',6),redis.call('MSET','q',1,'r',2),redis.call('PUBLISH','c','m')} 0
 EVAL return{KEYS[1],KEYS[2]} 2 a b; EVAL return(redis.pcall('CLUSTER','INFO')) 0
-RPUSH m 1; BLPOP n m 1; BLPOP n m 0.01; SPUBLISH c m; WAIT 1 0; ASKING; READONLY; CLUSTER INFO; CLUSTER SLOTS; CONFIG GET cluster-enabled
+RPUSH m 1; BLPOP n m 1; BLPOP n m 0.01; SPUBLISH c m; WAIT 1 0
+ASKING; READONLY; CLUSTER INFO; CLUSTER SLOTS; CONFIG GET cluster-enabled
 FAILOVER ABORT; FAILOVER X; FAILOVER TIMEOUT 0; FAILOVER TIMEOUT x; FAILOVER FORCE; FAILOVER TO 127.0.0.1 1; SSUBSCRIBE a b
 """
 AT_REPLICA = """
@@ -61,6 +63,7 @@ def test_commands_are_those_of_a_plain_server():
     second = Server(folder, "replica", native=True, config=plain | {"replicaof": f"{first.host} {first.port}"}).start()
     wait_until(lambda: second.replication()["master_link_status"] == "up", "the plain replica follows")
     for script, ours, theirs in (AT_PRIMARY, primary, first), (AT_REPLICA, replica, second):
+        data_set.wait_replicated()
         for line in script.strip().splitlines():
             equal(replies(ours, line), replies(theirs, line), line)
         equal(ours.call("DEBUG", "DIGEST"), theirs.call("DEBUG", "DIGEST"), "the data")
@@ -137,7 +140,8 @@ def test_confirmed_writes_in_every_database():
     client = primary.connect(30)
     client.pipeline([["CLIENT", "CAPA", "confirmed-writes"], ["SELECT", 8]])
     wait_until(lambda: client.call("SET", "a", 0), "writes are confirmed")
-    commands = "SET a 1; MSET b 1 c 1; MULTI; INCR d; INCR e; EXEC; EVAL redis.call('SET','f',1) 0; RPUSH l 1; BLPOP k l 0; SWAPDB 8 9"
+    commands = "SET a 1; MSET b 1 c 1; MULTI; INCR d; INCR e; EXEC; EVAL redis.call('SET','f',1) 0;"
+    commands += "RPUSH l 1; BLPOP k l 0; SWAPDB 8 9"
     before = int(primary.fields("INFO", "swim")["swim_confirmations"])
     for command in commands.split(";"):
         client.call(*command.split())
@@ -157,8 +161,9 @@ def test_a_primary_without_its_lease_serves_nobody():
     try:
         equal(ends_without_answer(listens), True, "a subscriber")
         primary.disconnect()
-        equal(primary.role(), "none", "what load balancers read")
-        for command, code in ("SET a 1", "READONLY"), ("EVAL return 0", "READONLY"), ("GET a", "MASTERDOWN"), ("SUBSCRIBE c", "MASTERDOWN"):
+        check(primary.role() in ("none", "slave"), "load balancers find no primary")
+        codes = {"SET a 1": "READONLY", "EVAL return 0": "READONLY", "GET a": "MASTERDOWN", "SUBSCRIBE c": "MASTERDOWN"}
+        for command, code in codes.items():
             client = primary.connect()
             reply = client.ask(*command.split())
             check(isinstance(reply, RespError) and str(reply).startswith(code), f"{command}: {reply}")

@@ -94,7 +94,7 @@ def test_one_command_forms_it_and_one_makes_it_a_cluster():
     if VERSION == "8.1":
         check("MOVE and COPY" in str(primary.ask("CLUSTER", "DISABLE")), "this server has no way back")
     else:
-        equal([primary.call(*c.split()) for c in ("CLUSTER DISABLE", "MSET a 1 b 2", "CLUSTER ENABLE")], ["OK"] * 3, "back, and again")
+        equal([primary.call(*c.split()) for c in ("CLUSTER DISABLE", "MSET a 1 b 2", "CLUSTER ENABLE")], ["OK"] * 3, "and back")
 
     replica.kill()
     replica.start()

@@ -30,6 +30,7 @@ bool is_arbiter(const Machine& m, const NodeId& node);
 bool may_keep_set(const Machine& m, const NodeId& node);  // as a replica
 bool gets_no_data(const Machine& m, const ServerAddress& asker);
 bool set_forms_itself(const Machine& m);
+bool is_finding_place(const Machine& m);            // in a set, right after its start
 std::optional<bool> brings_keys(const Machine& m);  // NodeInfo
 // Those of these servers that may be the first primary; none: the server log says what is waited for.
 std::vector<PlacedServer> founders_of_set(Machine& m, std::vector<PlacedServer> servers);

@@ -38,6 +38,12 @@ bool set_forms_itself(const Machine& m) {
   return m.table.slotless && (m.settings.follow.empty() || m.outside.over);
 }
 
+bool is_finding_place(const Machine& m) {
+  constexpr Duration while_somebody_looks = seconds(30);
+  return set_forms_itself(m) && m.now < m.started + while_somebody_looks && m.only_member() &&
+         !m.log.slots().owns_any() && !(m.settings.arbiter && every_slot_has_owner(m));
+}
+
 std::optional<bool> brings_keys(const Machine& m) {
   if (!set_forms_itself(m) || !m.engine.known || m.engine.report.loading || cluster_has_slots(m))
     return std::nullopt;
