@@ -111,27 +111,28 @@ class Run:
                 if status == "ok":
                     said = re.sub(r" \(\d+ ms\)$", "", said)
                 elif status == "err":
-                    said = re.sub(rf" in tests/unit/cluster/{re.escape(name)}\.tcl$", "", said)
+                    said = re.sub(rf" in tests/[\w/]+/{re.escape(name)}\.tcl$", "", said)
                 self.results.append([status, said, ""])
             elif self.results and self.results[-1][0] in ("err", "exception") and not line.startswith("["):
                 self.results[-1][2] += line + "\n"
 
 
-def run_file(name, *, module, skip, baseport, limit_s, keep, text=None, server=SUITE_VERSION, other="8.1"):
-    """Runs tests/unit/cluster/<name>.tcl, or `text` in its place, in a tree of its own. `skip`: names, or patterns
-    behind a slash."""
+def run_file(name, *, module, skip, baseport, limit_s, keep, text=None, server=SUITE_VERSION, other="8.1",
+             folder="unit/cluster", more=()):  # fmt: skip
+    """Runs tests/<folder>/<name>.tcl, or `text` in its place, in a tree of its own. `skip`: names, or patterns
+    behind a slash. `more`: options of the suite."""
     tree = WORK / "runs" / f"{baseport}"
     shutil.rmtree(tree, ignore_errors=True)
     tree.mkdir(parents=True)
     shutil.copytree(source() / "tests", tree / "tests", symlinks=True)
     (tree / "src").symlink_to(source() / "src")
     if text is not None:
-        (tree / f"tests/unit/cluster/{name}.tcl").write_text(text)
+        (tree / f"tests/{folder}/{name}.tcl").write_text(text)
     bins = programs(tree / "bin", server, other)
     (tree / "skip").write_text("\n".join(skip) + "\n")
-    command = ["tclsh", "tests/test_helper.tcl", "--single", f"unit/cluster/{name}", "--clients", "1", "--durable"]
+    command = ["tclsh", "tests/test_helper.tcl", "--single", f"{folder}/{name}", "--clients", "1", "--durable"]
     command += ["--baseport", str(baseport), "--portcount", "900", "--skip-leaks", "--skipfile", "skip", "--timeout", "150"]
-    command += ["--other-server-path", str(bins / "valkey-server-other"), "--dont-clean"]
+    command += ["--other-server-path", str(bins / "valkey-server-other"), "--dont-clean", *more]
     environment = os.environ | {
         "VALKEY_BIN_DIR": str(bins),
         "COMPAT_SERVER": str(SERVERS / server / "valkey-server"),
