@@ -1,6 +1,7 @@
 #include "runtime/sentinel_port.hpp"
 
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <unistd.h>
 
 #include <array>
@@ -31,7 +32,28 @@ constexpr std::string_view protected_text =
     "-DENIED In protected mode this port answers other machines only if it has a password: set "
     "swim.sentinel-password, or protected-mode no\r\n";
 
-bool would_block() { return errno == EAGAIN || errno == EINTR; }
+constexpr char tls_handshake = 0x16;  // the first byte of one, and of no request
+
+sentinel::Stream::Moved moved_by(ssize_t result, short wait) {
+  if (result >= 0) return {static_cast<std::size_t>(result)};
+  return {0, errno == EAGAIN || errno == EINTR ? wait : short{}};
+}
+
+sentinel::Stream plain_stream(int socket) {
+  return {[socket](std::string_view bytes) {
+            return moved_by(::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL), POLLOUT);
+          },
+          [socket](char* into, std::size_t size) { return moved_by(::recv(socket, into, size, 0), POLLIN); }};
+}
+
+// The port speaks what the server speaks: TLS, plain text, or both.
+std::optional<sentinel::Stream> stream_for(const sentinel::Settings& settings, int socket, char first) {
+  if (first == tls_handshake) return settings.tls ? settings.tls(socket) : std::nullopt;
+  auto plain = plain_stream(socket);
+  if (settings.server.port != 0 || (settings.server.tls_port == 0 && !settings.tls)) return plain;
+  plain.send("-DENIED This port speaks only TLS, as its server does\r\n");
+  return std::nullopt;
+}
 
 // Subscribers are silent for months, and so are those whose machines are gone.
 void tune_client(int socket) {
@@ -52,22 +74,31 @@ struct SentinelPort::Connection {
   asio::ip::tcp::socket socket;
   sentinel::Session session;
   bool in_line = false, awaits_input = false, awaits_room = false;
+  std::optional<sentinel::Stream> stream{};  // from its first byte on
+  short wait = 0;                            // before what could not be sent or received can be
 
   bool flush() {  // false: it is gone
     auto& bytes = session.output();
-    if (bytes.empty()) return true;
-    const auto sent = ::send(socket.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
-    if (sent < 0) return would_block();
-    bytes.erase(0, static_cast<std::size_t>(sent));
+    while (!bytes.empty()) {
+      const auto sent = stream->send(bytes);
+      if (sent.bytes == 0) return (wait = sent.wait) != 0;
+      bytes.erase(0, sent.bytes);
+    }
     return true;
   }
 
-  sentinel::Session::Next read() {
+  sentinel::Session::Next read(const sentinel::Settings& settings) {
     using Next = sentinel::Session::Next;
     std::array<char, 4'096> bytes;
-    const auto count = ::recv(socket.native_handle(), bytes.data(), bytes.size(), MSG_DONTWAIT);
-    if (count <= 0) return count < 0 && would_block() ? Next::input : Next::end;
-    session.receive({bytes.data(), static_cast<std::size_t>(count)});
+    sentinel::Stream::Moved come;
+    if (!stream) {
+      come = moved_by(::recv(socket.native_handle(), bytes.data(), 1, MSG_PEEK), POLLIN);
+      if (come.bytes != 0) stream = stream_for(settings, socket.native_handle(), bytes[0]);
+    }
+    if (stream) come = stream->receive(bytes.data(), bytes.size());
+    wait = come.wait;
+    if (!stream || come.bytes == 0) return wait != 0 ? Next::input : Next::end;
+    session.receive({bytes.data(), come.bytes});
     return Next::step;
   }
 };
@@ -118,7 +149,8 @@ void SentinelPort::close() {
 // ---- the set ----
 
 void SentinelPort::configure(const sentinel::Settings& settings) {
-  port_.settings = settings;
+  auto former = std::exchange(port_.settings, settings);
+  if (!settings.tls) port_.settings.tls = std::move(former.tls);  // its files may be gone for a moment
   redraw();
 }
 
@@ -194,15 +226,15 @@ void SentinelPort::wake_at(Instant now, Instant when) {
 // ---- connections ----
 
 void SentinelPort::admit(asio::ip::tcp::socket socket) {
-  asio::error_code no_peer, no_local;
+  asio::error_code no_peer, no_local, blocks;
+  socket.non_blocking(true, blocks);
   const auto peer = from_endpoint(socket.remote_endpoint(no_peer));
   const auto local = from_endpoint(socket.local_endpoint(no_local));
-  if (no_peer || no_local) return;
+  if (no_peer || no_local || blocks) return;
   const auto& settings = port_.settings;
   const bool denied = settings.protected_mode && settings.password.empty() && !is_loopback(peer);
   if (denied || clients_.size() >= settings.connections_max) {
-    const auto text = denied ? protected_text : no_room_text;
-    ::send(socket.native_handle(), text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL);
+    plain_stream(socket.native_handle()).send(denied ? protected_text : no_room_text);
     ++port_.connections_refused;
     return;
   }
@@ -241,19 +273,20 @@ void SentinelPort::serve(const Client& client, Instant now) {
   for (int steps = 0;
        next == Next::step && steps < turn_steps_max && session.output().size() < turn_bytes_max; ++steps) {
     next = session.step(now);
-    if (next == Next::input) next = client->read();
+    if (next == Next::input) next = client->read(port_.settings);
   }
   if (!client->flush()) return drop(*client);
-  if (!session.output().empty()) return await(client, asio::socket_base::wait_write);
+  if (!session.output().empty()) return await(client);
   switch (next) {
     case Next::step: return line_up(client);
-    case Next::input: return await(client, asio::socket_base::wait_read);
+    case Next::input: return await(client);
     case Next::held: held_.emplace(client->id, client); return;
     case Next::end: return drop(*client);
   }
 }
 
-void SentinelPort::await(const Client& client, asio::socket_base::wait_type what) {
+void SentinelPort::await(const Client& client) {
+  const auto what = client->wait == POLLIN ? asio::socket_base::wait_read : asio::socket_base::wait_write;
   bool& waits = what == asio::socket_base::wait_read ? client->awaits_input : client->awaits_room;
   if (std::exchange(waits, true)) return;
   client->socket.async_wait(what, [this, client, &waits](const asio::error_code& failed) {

@@ -53,7 +53,7 @@ class SentinelPort {
   void line_up(const Client& client);
   void serve_line();
   void serve(const Client& client, Instant now);
-  void await(const Client& client, asio::socket_base::wait_type what);
+  void await(const Client& client);
   void drop(Connection& connection);
 
   asio::io_context& context_;

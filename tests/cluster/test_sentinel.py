@@ -6,10 +6,12 @@ import re
 import signal
 import socket
 
-from harness import HOST, Client, Cluster, Server, check, equal, main, new_folder, settles, take_port, wait_until
+from harness import HOST, Client, Cluster, Server, Skipped, check, equal, main, new_folder, settles, take_port, wait_until
 from network import Network
 from processes import spawn
 from sets import DataSet
+from test_addresses import TlsClient, has_tls
+from test_follow_settings import SecureServer, TlsClientWithKey, of_another_authority
 
 NAME = "mymaster"
 
@@ -162,6 +164,37 @@ def test_the_password_is_its_own():
         ours, theirs = ([str(client.ask(*wrong.split(" "))), str(client.ask("ROLE"))] for client in map(connect, (server, stock)))
         equal(ours, theirs, wrong)
     check(str(ask(server, "HELLO", 3)).startswith("NOAUTH HELLO"), "HELLO without the password")
+
+
+def test_it_speaks_tls_as_its_server_does():
+    folder, port = new_folder(), take_port()
+    first, second = (of_another_authority(folder / name) for name in ("first", "second"))
+    server = SecureServer(folder, "secure", config=first | {"swim.sentinel-port": port})
+    if not has_tls(server):
+        raise Skipped("this server was built without TLS")
+    server.start().call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+
+    def answers(kind, *arguments):
+        try:
+            return kind(*arguments).ask("SENTINEL", "get-master-addr-by-name", NAME) == spaced(server).split()
+        except OSError:
+            return False
+
+    wait_until(lambda: answers(TlsClientWithKey, port, first), "it answers who has a certificate")
+    kept = TlsClientWithKey(port, first)
+    equal({len(reply[0]) for reply in kept.pipeline([["SENTINEL", "MASTERS"]] * 1500)}, {40}, "more than any buffer takes")
+    authority = first["tls-ca-cert-file"]
+    check(not answers(TlsClient, port, authority), "not who has none")
+    check(not answers(TlsClientWithKey, port, second | {"tls-ca-cert-file": authority}), "nor who has a stranger's")
+    check("only TLS" in str(Client(HOST, port).ask("PING")), "nor in plain text")
+    files = [word for name in ("tls-cert-file", "tls-key-file") for word in (name, second[name])]
+    server.call("CONFIG", "SET", "tls-auth-clients", "no", *files)
+    wait_until(lambda: answers(TlsClient, port, second["tls-ca-cert-file"]), "it follows CONFIG SET")
+    server.call("CONFIG", "SET", "port", take_port())
+    wait_until(lambda: Client(HOST, port).call("PING"), "plain text, where the server takes it")
+    equal(kept.call("PING"), "PONG", "a connection of before")
+    server.terminate()
+    equal(server.wait_exit(), 0, "its end")
 
 
 def kill_beside_sleepers(data_set):

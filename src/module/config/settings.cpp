@@ -8,6 +8,7 @@
 #include "module/commands/rewriting.hpp"
 #include "module/config/bind_names.hpp"
 #include "module/keyspace/plain_strings.hpp"
+#include "module/replication/tls_socket.hpp"
 #include "runtime/replace_file.hpp"
 #include "runtime/state_file.hpp"
 #include "sentinel/settings.hpp"
@@ -35,7 +36,25 @@ void add_replica_settings(const ServerSettings& server, core::Settings& settings
     port = static_cast<std::uint16_t>(server.number("replica-announce-port", 0));
 }
 
-std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all) {
+std::optional<sentinel::Stream> secure_stream(ssl_ctx_st& context, int socket) {
+  const auto tls = std::make_shared<TlsSocket>();
+  if (!tls->accept(socket, context)) return std::nullopt;
+  const auto moved = [](const Transfer& tried) { return sentinel::Stream::Moved{tried.bytes, tried.wait}; };
+  return sentinel::Stream{[=](std::string_view bytes) { return moved(tls->send(bytes)); },
+                          [=](char* into, std::size_t size) { return moved(tls->receive(into, size)); }};
+}
+
+// The files are read here, on the main thread, and anew after each CONFIG SET.
+decltype(sentinel::Settings::tls) sentinel_tls(const ServerSettings& server, const Log& log) {
+  if (server.number("tls-port", 0) == 0) return nullptr;
+  std::string error;
+  if (const auto context = tls_of_server(server, error))
+    return [context](int socket) { return secure_stream(*context, socket); };
+  log.warning("swim.sentinel-port cannot take the server's TLS settings: " + error);
+  return nullptr;
+}
+
+std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all, const Log& log) {
   const auto& own = all.own;
   if (own.sentinel_port == 0 && own.sentinel_reconfig_script.empty()) return nullptr;
   // Once, as the port stays where it is. A name that is left is refused when it is opened.
@@ -47,9 +66,10 @@ std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all) {
   }();
   constexpr std::int64_t share = 4;  // the descriptors are the server's, too
   const auto connections = std::max<std::int64_t>(all.server().number("maxclients", 0) / share, 1);
-  return std::make_shared<sentinel::Settings>(sentinel::Settings{
-      all.for_core(), bind, own.sentinel_name, own.sentinel_password, own.sentinel_reconfig_script,
-      all.server().yes("protected-mode"), static_cast<std::size_t>(connections)});
+  return std::make_shared<sentinel::Settings>(
+      sentinel::Settings{all.for_core(), bind, own.sentinel_name, own.sentinel_password,
+                         own.sentinel_reconfig_script, all.server().yes("protected-mode"),
+                         static_cast<std::size_t>(connections), sentinel_tls(all.server(), log)});
 }
 
 }  // namespace
@@ -104,7 +124,7 @@ runtime::NodeSettings Settings::for_node() const {
   parse_seeds(own.seeds, settings.seeds, error);
   settings.keyring = own.secrets.keyring();
   settings.cluster_name = own.cluster_name;
-  settings.sentinel = for_sentinel(*this);
+  settings.sentinel = for_sentinel(*this, log_);
   return settings;
 }
 

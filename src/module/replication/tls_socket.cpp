@@ -17,7 +17,6 @@
 #include "core/commands/command_table.hpp"
 #include "module/config/arguments.hpp"
 
-struct ssl_ctx_st;     // OpenSSL's
 struct ssl_method_st;  // OpenSSL's
 
 namespace vswim::module {
@@ -28,38 +27,42 @@ namespace {
 using PasswordFunction = int (*)(char* into, int size, int writes, void* password);
 
 // X(result, name, parameters)
-#define VSWIM_OPENSSL(X)                                                         \
-  X(const ssl_method_st*, TLS_client_method, ())                                 \
-  X(ssl_ctx_st*, SSL_CTX_new, (const ssl_method_st*))                            \
-  X(void, SSL_CTX_free, (ssl_ctx_st*))                                           \
-  X(std::uint64_t, SSL_CTX_set_options, (ssl_ctx_st*, std::uint64_t))            \
-  X(long, SSL_CTX_ctrl, (ssl_ctx_st*, int, long, void*))                         \
-  X(void, SSL_CTX_set_verify, (ssl_ctx_st*, int, void*))                         \
-  X(void, SSL_CTX_set_default_passwd_cb, (ssl_ctx_st*, PasswordFunction))        \
-  X(void, SSL_CTX_set_default_passwd_cb_userdata, (ssl_ctx_st*, void*))          \
-  X(int, SSL_CTX_use_certificate_chain_file, (ssl_ctx_st*, const char*))         \
-  X(int, SSL_CTX_use_PrivateKey_file, (ssl_ctx_st*, const char*, int))           \
-  X(int, SSL_CTX_load_verify_locations, (ssl_ctx_st*, const char*, const char*)) \
-  X(int, SSL_CTX_set_cipher_list, (ssl_ctx_st*, const char*))                    \
-  X(int, SSL_CTX_set_ciphersuites, (ssl_ctx_st*, const char*))                   \
-  X(ssl_st*, SSL_new, (ssl_ctx_st*))                                             \
-  X(void, SSL_free, (ssl_st*))                                                   \
-  X(int, SSL_set_fd, (ssl_st*, int))                                             \
-  X(long, SSL_ctrl, (ssl_st*, int, long, void*))                                 \
-  X(int, SSL_connect, (ssl_st*))                                                 \
-  X(int, SSL_read, (ssl_st*, void*, int))                                        \
-  X(int, SSL_write, (ssl_st*, const void*, int))                                 \
-  X(int, SSL_get_error, (const ssl_st*, int))                                    \
-  X(long, SSL_get_verify_result, (const ssl_st*))                                \
-  X(const char*, X509_verify_cert_error_string, (long))                          \
-  X(void, ERR_clear_error, ())                                                   \
-  X(unsigned long, ERR_get_error, ())                                            \
-  X(const char*, ERR_reason_error_string, (unsigned long))                       \
+#define VSWIM_OPENSSL(X)                                                                \
+  X(const ssl_method_st*, TLS_client_method, ())                                        \
+  X(const ssl_method_st*, TLS_server_method, ())                                        \
+  X(void, SSL_set_accept_state, (ssl_st*))                                              \
+  X(int, SSL_CTX_set_session_id_context, (ssl_ctx_st*, const unsigned char*, unsigned)) \
+  X(ssl_ctx_st*, SSL_CTX_new, (const ssl_method_st*))                                   \
+  X(void, SSL_CTX_free, (ssl_ctx_st*))                                                  \
+  X(std::uint64_t, SSL_CTX_set_options, (ssl_ctx_st*, std::uint64_t))                   \
+  X(long, SSL_CTX_ctrl, (ssl_ctx_st*, int, long, void*))                                \
+  X(void, SSL_CTX_set_verify, (ssl_ctx_st*, int, void*))                                \
+  X(void, SSL_CTX_set_default_passwd_cb, (ssl_ctx_st*, PasswordFunction))               \
+  X(void, SSL_CTX_set_default_passwd_cb_userdata, (ssl_ctx_st*, void*))                 \
+  X(int, SSL_CTX_use_certificate_chain_file, (ssl_ctx_st*, const char*))                \
+  X(int, SSL_CTX_use_PrivateKey_file, (ssl_ctx_st*, const char*, int))                  \
+  X(int, SSL_CTX_load_verify_locations, (ssl_ctx_st*, const char*, const char*))        \
+  X(int, SSL_CTX_set_cipher_list, (ssl_ctx_st*, const char*))                           \
+  X(int, SSL_CTX_set_ciphersuites, (ssl_ctx_st*, const char*))                          \
+  X(ssl_st*, SSL_new, (ssl_ctx_st*))                                                    \
+  X(void, SSL_free, (ssl_st*))                                                          \
+  X(int, SSL_set_fd, (ssl_st*, int))                                                    \
+  X(long, SSL_ctrl, (ssl_st*, int, long, void*))                                        \
+  X(int, SSL_connect, (ssl_st*))                                                        \
+  X(int, SSL_read, (ssl_st*, void*, int))                                               \
+  X(int, SSL_write, (ssl_st*, const void*, int))                                        \
+  X(int, SSL_get_error, (const ssl_st*, int))                                           \
+  X(long, SSL_get_verify_result, (const ssl_st*))                                       \
+  X(const char*, X509_verify_cert_error_string, (long))                                 \
+  X(void, ERR_clear_error, ())                                                          \
+  X(unsigned long, ERR_get_error, ())                                                   \
+  X(const char*, ERR_reason_error_string, (unsigned long))                              \
   X(void, ERR_error_string_n, (unsigned long, char*, std::size_t))
 
-constexpr int verify_peer = 1, file_is_pem = 1;
+constexpr int verify_peer = 1, peer_must_show = 2, file_is_pem = 1;
 constexpr int control_mode = 33, control_host_name = 55;
 constexpr long partial_writes = 1, moving_buffers = 2;
+constexpr std::uint64_t no_renegotiation = 0x40000000, own_order_of_ciphers = 0x00400000;
 constexpr int wants_read = 2, wants_write = 3, system_failed = 5, was_closed = 6;
 
 struct OpenSsl {
@@ -156,16 +159,47 @@ int length_of(std::size_t size) {
   return static_cast<int>(std::min<std::size_t>(size, std::numeric_limits<int>::max()));
 }
 
+TlsSettings settings_of(const ServerSettings& server, const std::string& kind) {
+  const auto text = [&](std::string_view name) { return std::string(server.text(name)); };
+  return TlsSettings{text(kind + "cert-file"), text(kind + "key-file"), text(kind + "key-file-pass"),
+                     text("tls-ca-cert-file"), text("tls-ca-cert-dir"), text("tls-protocols"),
+                     text("tls-ciphers"),      text("tls-ciphersuites")};
+}
+
 }  // namespace
 
 std::optional<TlsSettings> TlsSettings::of_replicas(const ServerSettings& server) {
   if (!server.yes("tls-replication")) return std::nullopt;
-  const auto text = [&](std::string_view name) { return std::string(server.text(name)); };
-  const bool as_client = !text("tls-client-cert-file").empty() && !text("tls-client-key-file").empty();
-  const std::string kind = as_client ? "tls-client-" : "tls-";
-  return TlsSettings{text(kind + "cert-file"), text(kind + "key-file"), text(kind + "key-file-pass"),
-                     text("tls-ca-cert-file"), text("tls-ca-cert-dir"), text("tls-protocols"),
-                     text("tls-ciphers"),      text("tls-ciphersuites")};
+  const bool as_client =
+      !server.text("tls-client-cert-file").empty() && !server.text("tls-client-key-file").empty();
+  return settings_of(server, as_client ? "tls-client-" : "tls-");
+}
+
+std::shared_ptr<ssl_ctx_st> tls_of_server(const ServerSettings& server, std::string& error) {
+  const auto& ssl = openssl();
+  error = ssl.missing;
+  if (!error.empty()) return nullptr;
+  ssl.ERR_clear_error();
+  std::shared_ptr<ssl_ctx_st> context(ssl.SSL_CTX_new(ssl.TLS_server_method()), ssl.SSL_CTX_free);
+  error = context ? configure(ssl, context.get(), settings_of(server, "tls-")) : ssl.error();
+  ssl.ERR_clear_error();  // the server would take them for its own
+  if (!error.empty()) return nullptr;
+  const auto asks = server.text("tls-auth-clients");
+  ssl.SSL_CTX_set_verify(context.get(),
+                         asks == "no" ? 0 : verify_peer | (asks == "optional" ? 0 : peer_must_show), nullptr);
+  ssl.SSL_CTX_set_options(
+      context.get(), no_renegotiation | (server.yes("tls-prefer-server-ciphers") ? own_order_of_ciphers : 0));
+  constexpr unsigned char name[] = "swim";  // without one a client that resumes a session is refused
+  ssl.SSL_CTX_set_session_id_context(context.get(), name, sizeof name);
+  return context;
+}
+
+bool TlsSocket::accept(int socket, ssl_ctx_st& context) {
+  end();
+  session_ = openssl().SSL_new(&context);
+  if (session_ == nullptr || openssl().SSL_set_fd(session_, socket) != 1) return false;
+  openssl().SSL_set_accept_state(session_);
+  return true;
 }
 
 // The files are read anew for every connection, which are few: a certificate may have been renewed.

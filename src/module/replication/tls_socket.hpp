@@ -1,16 +1,18 @@
-// TLS over a socket that is connected already, from the client's side: with the server's own settings, and checked as a replica
+// TLS over a socket that is connected already, with the server's own settings. The other side is checked as a replica
 // checks its primary, by who has signed the certificate and not by the name in it. OpenSSL is loaded when it is wanted first: a
 // server without TLS runs where there is none.
 #pragma once
 
 #include <cstddef>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "module/config/server_settings.hpp"
 
-struct ssl_st;  // OpenSSL's
+struct ssl_ctx_st;  // OpenSSL's
+struct ssl_st;      // OpenSSL's
 
 namespace vswim::module {
 
@@ -28,6 +30,9 @@ struct Transfer {       // what came of one try to send, to receive or to shake 
   std::string error{};  // there is no next one
 };
 
+// What the server shows its clients and asks of them, for any thread. Null, and what is wrong.
+std::shared_ptr<ssl_ctx_st> tls_of_server(const ServerSettings& server, std::string& error);
+
 class TlsSocket {
  public:
   TlsSocket() = default;
@@ -37,6 +42,7 @@ class TlsSocket {
 
   // What is wrong with the settings, or empty. `socket` stays the caller's.
   std::string begin(int socket, const std::string& host, const TlsSettings& settings);
+  bool accept(int socket, ssl_ctx_st& context);  // the server's side, where receive() shakes hands
   bool is_on() const { return session_ != nullptr; }
   Transfer shake_hands();  // `bytes` are told when it is over
   Transfer send(std::string_view bytes);
