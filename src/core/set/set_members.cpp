@@ -27,11 +27,11 @@ bool may_keep_set(const Machine& m, const NodeId& node) {
 
 // A release that knows no sets would hide all databases but one as their primary. A user may have made it a member: it votes.
 bool gets_no_data(const Machine& m, const ServerAddress& asker) {
-  return m.table.slotless && std::ranges::any_of(members_at(m, asker, true), [&](const NodeId& node) {
-           const auto* info = m.view.info(node);
-           return info != nullptr && !info->takes_wishes &&
-                  m.view.member(node)->health != contract::Health::fail;
-         });
+  const auto members = m.table.slotless ? members_at(m, asker, true) : std::vector<NodeId>{};
+  return !members.empty() && std::ranges::all_of(members, [&](const NodeId& node) {
+    const auto* info = m.view.info(node);
+    return info != nullptr && !info->takes_wishes;
+  });
 }
 
 bool set_forms_itself(const Machine& m) {
