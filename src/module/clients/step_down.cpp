@@ -3,14 +3,26 @@
 #include <algorithm>
 #include <utility>
 
+#include "module/filter/command_table.hpp"
+
 namespace vswim::module {
+namespace {
+
+// It waits for the answer to what may have caused this.
+bool operates(const ClientState& client) {
+  const Command* awaited = client.waits_for_us ? client.replaced : nullptr;
+  return awaited && (awaited->special == Special::shutdown || awaited->name.starts_with("cluster"));
+}
+
+}  // namespace
 
 void StepDown::review(Instant now) {
   constexpr Duration until_all_know = seconds(1);
   const bool led = std::exchange(leads_, table_.served[0]);
   const bool follows = table_.replica_here || table_.outside;
   recent_until_ = follows ? std::min(recent_until_, now + until_all_know) : Instant::never();
-  if (table_.slotless && led && !leads_) fence_.close_all([](const auto&, const auto&) { return true; });
+  if (table_.slotless && led && !leads_)
+    fence_.close_all([](const ClientState& client, const auto&) { return !operates(client); });
 }
 
 bool StepDown::part_with_answered() {

@@ -5,7 +5,6 @@
 #include <string>
 #include <utility>
 
-#include "module/filter/command_table.hpp"
 #include "runtime/kernel_tick.hpp"
 #include "runtime/node.hpp"
 
@@ -58,11 +57,7 @@ void Fence::close_all(const std::function<bool(const ClientState&, const ListedC
   if (reply.failed()) return;
   for (const ListedClient& client : parse_client_list(reply.text())) {
     const ClientState* known = clients_.find(client.id);
-    if (!known || client.replica) continue;
-    const Command* awaited = known->waits_for_us ? known->replaced : nullptr;
-    const bool operates =
-        awaited && (awaited->special == Special::shutdown || awaited->name.starts_with("cluster"));
-    if (!operates && which(*known, client)) close(client);
+    if (known && !client.replica && which(*known, client)) close(client);
   }
 }
 

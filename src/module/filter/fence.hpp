@@ -58,7 +58,7 @@ class Fence {
   bool window_open() const { return window_.open(); }
   // The lease is gone: whose command waits in the server, and is not judged anew, would run past every check.
   void cut_off();
-  // Without another word: one client, or those of the users that `which` chooses. Who waits for CLUSTER or SHUTDOWN stays.
+  // Without another word: one client, or those of the users that `which` chooses.
   void close(const ListedClient& client);
   void close_all(const std::function<bool(const ClientState&, const ListedClient&)>& which);
   const Counters& counters() const { return counters_; }
