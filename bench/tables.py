@@ -131,7 +131,19 @@ def sizes():
     return table(["size and job", "seconds", "others wait, ms", "memory, MB"], *rows)
 
 
-TABLES = (failover, commands, servers, confirmed, durability, sizes)
+def sentinel() -> str:
+    cells = {(row["library"], row["side"], row["cause"]): row for row in results("sentinel")["rows"]}
+    columns = ("set", "kill"), ("stock", "kill"), ("set", "planned"), ("stock", "planned"), ("stock", "coordinated")
+
+    def cell(row: dict) -> str:
+        return spaced(row["median_ms"]) + (f", {spaced(row['lost'])} lost" if row["lost"] else "")
+
+    libraries = dict.fromkeys(library for library, _, _ in cells)
+    head = ["library", "set, killed", "Sentinel, killed", "set, planned", "Sentinel, planned", "Sentinel, COORDINATED"]
+    return table(head, *([library, *(cell(cells[library, side, cause]) for side, cause in columns)] for library in libraries))
+
+
+TABLES = (failover, sentinel, commands, servers, confirmed, durability, sizes)
 
 
 def main():
