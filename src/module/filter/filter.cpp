@@ -79,13 +79,13 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   part->has_keys() ? on_keys(whole) : on_keyless(whole);
 }
 
-// SWIM.STATUS is CLUSTER STATUS, and SWIM.CLUSTER is CLUSTER also where clients are to see none. A script's command has room
+// SWIM.STATUS is CLUSTER STATUS, and SWIM.CLUSTER is CLUSTER where clients are to see none. A script's command has room
 // for one word more, which is the order's: there these names are unknown.
 void Filter::on_own_name(const Arguments& arguments, ClientState* client) {
   const std::string name(OrderNames::behind_prefix(arguments[0]));
   if (client) drop_order_word(*client);
   const bool subcommand = is_status_question(name) || equal_ignoring_case(name, "follow");
-  if (!client || !(subcommand || equal_ignoring_case(name, "cluster")))
+  if (!client || !(subcommand || (table.slotless && equal_ignoring_case(name, "cluster"))))
     return replacement.disown(arguments, client);
   if (subcommand) api.CommandFilterArgInsert(arguments.filter, 1, api.make(name));
   api.CommandFilterArgReplace(arguments.filter, 0, api.make(api.names.of("cluster")));
