@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """One data set (swim.slots no) as its clients see it: a plain primary with a replica, until the primary changes."""
-import functools
 import subprocess
+import time
 
 from harness import ROOT, RespError, Server, check, equal, main, new_folder, wait_until
 from sets import DataSet
@@ -28,16 +28,8 @@ EVAL return(redis.pcall('SET','q',1)) 0
 """
 
 
-@functools.cache
-def shared():
-    data_set = DataSet()
-    for server in data_set.all:
-        server.shared = True
-    return data_set
-
-
 def whole():
-    data_set = shared().start()
+    data_set = DataSet().start()
     return data_set, data_set.primary(), data_set.replicas()[0]
 
 
@@ -105,7 +97,6 @@ def test_who_steps_down_ends_its_connections():
     primary.call("CONFIG", "SET", "replica-read-only", "no")
     for command in "SET never 1", "EVAL return(redis.pcall('SET','never',1)) 0":
         check("READONLY" in replies(primary, command)[0], "a former primary takes no write, whatever its settings")
-    primary.call("CONFIG", "SET", "replica-read-only", "yes")
 
 
 def test_held_commands_run_after_an_abort():
@@ -116,9 +107,8 @@ def test_held_commands_run_after_an_abort():
     for client in clients:
         client.call("SELECT", 7)
     clients[3].pipeline([["MULTI"], ["INCR", "held"]])
-    held = primary.log().count("writes are held")
     primary.call("FAILOVER")
-    wait_until(lambda: primary.log().count("writes are held") > held, "writes are held")
+    wait_until(lambda: "writes are held" in primary.log(), "writes are held")
     equal(primary.replication()["master_failover_state"], "waiting-for-sync", "INFO")
     clients[0].send(["INCR", "held"])
     clients[1].send(["EVAL", "return redis.call('INCR', 'held')", 0])
@@ -132,7 +122,14 @@ def test_held_commands_run_after_an_abort():
     replica.call("CLIENT", "UNPAUSE")
     data_set.wait_replicated()
     equal(replies(replica, "SELECT 7; GET held")[1], "'3'", "in the clients' database")
-    equal(data_set.primary(), primary, "the primary")
+    primary.stop()  # and loses its lease, while the replica still asks
+    for server in replica, *data_set.arbiters:
+        server.stop()
+    time.sleep(1.2)
+    for server in data_set.all:
+        server.cont()
+    wait_until(lambda: "timed out" in replica.log() or replica.role() == "master", "the replica asks no more")
+    equal(primary.log().count("writes are held"), 1, "hand-overs that began")
 
 
 def test_confirmed_writes_in_every_database():

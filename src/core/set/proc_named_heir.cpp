@@ -91,7 +91,7 @@ Reply name_heir(Machine& m, const Arguments& arguments) {
 void step_named_heir(Machine& m) {
   auto& s = m.set;
   if (!s.heir) return;
-  if (!m.primary_here || (s.aborted && m.due(s.limit))) {
+  if (m.is_replica_role() || (s.aborted && m.due(s.limit))) {
     s.heir.reset();
     m.dirty = true;
   } else if (m.due(s.limit)) {
