@@ -374,6 +374,8 @@ void Host::perform(core::EngineAction& action) {
                    engine_.follow(target);
                  },
                  [&](const core::Promote&) {
+                   // What CLIENT PAUSE has put off was judged as a replica's, and would write unconfirmed.
+                   if (slotless_ && filter_.is_paused()) fence_.cut_off();
                    engine_.promote();
                    if (std::exchange(counted_behind_, false)) count_anew();
                  },

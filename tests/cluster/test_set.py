@@ -189,7 +189,23 @@ def test_what_a_pause_put_off_is_not_answered_late():
         check(outcome is True or "RespError" in outcome, outcome)
 
 
+def test_what_a_replica_put_off_does_not_run_at_the_primary_that_it_becomes():
+    data_set, primary, replica = whole()
+    script, transaction = replica.connect(), replica.connect()
+    write = ["EVAL", "return redis.call('INCR', 'a')", 0]
+    time.sleep(1.2)  # a new replica ends the connections of writers for a second
+    transaction.pipeline([["MULTI"], write])
+    replica.call("CLIENT", "PAUSE", 60000, "WRITE")
+    script.send(write)
+    transaction.send(["EXEC"])
+    wait_until(lambda: int(replica.fields("INFO", "clients")["blocked_clients"]) >= 2, "both are put off")
+    primary.kill()
+    data_set.primary().call("CLIENT", "UNPAUSE")
+    equal([ends_without_answer(script), ends_without_answer(transaction), replica.call("GET", "a")], [True, True, None], "they")
+
+
 if __name__ == "__main__":
     main(test_commands_are_those_of_a_plain_server, test_an_arbiter_is_no_primary, test_who_steps_down_ends_its_connections,
          test_held_commands_run_after_an_abort, test_a_primary_without_its_lease_serves_nobody,
-         test_what_a_pause_put_off_is_not_answered_late, test_confirmed_writes_in_every_database)
+         test_what_a_pause_put_off_is_not_answered_late, test_confirmed_writes_in_every_database,
+         test_what_a_replica_put_off_does_not_run_at_the_primary_that_it_becomes)
