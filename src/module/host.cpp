@@ -10,6 +10,7 @@
 #include "module/config/bind_names.hpp"
 #include "module/server_api/command_catalogue.hpp"
 #include "runtime/randomness.hpp"
+#include "runtime/stand_in.hpp"
 
 namespace vswim::module {
 namespace {
@@ -117,13 +118,16 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
 }
 
 bool Host::start_node(std::string& error) {
-  if (settings_.own.keeper) keeper_.start();  // before there are threads
   if (!security_.load(error)) return false;
   runtime::NodeSettings settings = settings_.for_node();
   settings.loopback_only = security_.loopback_only();
   if (!resolve_bind(settings.bind, error)) return false;
   settings.lease = &lease_;
   settings.keeper = &keeper_;
+  if (settings_.own.keeper) {  // before there are threads
+    const std::string log = std::filesystem::path(settings.directory) / settings_.server().text("logfile");
+    keeper_.start([&](const runtime::Keeper::Will& will) { runtime::stand_in(settings, will, log); });
+  }
   node_ = runtime::Node::start(
       settings, [this] { loop_.wake(); }, error);
   if (!node_) return false;

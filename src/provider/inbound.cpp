@@ -18,6 +18,10 @@ bool crosses_clusters(const wire::Packet& packet) {
 }
 }  // namespace
 
+const wire::Died* death_in(const wire::Packet& packet) {
+  return packet.control ? std::get_if<wire::Died>(&*packet.control) : nullptr;
+}
+
 void Provider::State::on_bytes(Instant now, const Address& from, std::string_view bytes,
                                Transport transport) {
   ++counters.packets_in;
@@ -49,6 +53,7 @@ void Provider::State::on_packet(Instant now, const Address& from, wire::Packet& 
   const auto& sender = packet.header.sender;
   Address peer = packet.header.advertised;
   if (!peer.has_ip()) peer.ip = from.ip;
+  if (stand_in) return crosses_clusters(packet) ? void() : on_packet_as_stand_in(now, peer, packet);
   if (packet.control && crosses_clusters(packet)) {
     on_control(now, peer, packet);
     return;
@@ -64,9 +69,9 @@ void Provider::State::on_packet(Instant now, const Address& from, wire::Packet& 
     transmit(peer, std::move(reply));
     return;
   }
-  if (packet.control) {
-    if (const auto* died = std::get_if<wire::Died>(&*packet.control))
-      return on_death(now, packet.header, *died);
+  if (const auto* died = death_in(packet)) {  // what comes with it is a stand-in's
+    if (on_death(now, packet.header, *died)) on_shard_log(now, packet);
+    return;
   }
   learn_own_address(now, packet.header.observed);
   if (packet.swim) {
@@ -91,8 +96,7 @@ void Provider::State::on_packet(Instant now, const Address& from, wire::Packet& 
     heard_too_early = {};
     repair_with(sender, contract::Scope::global, gossip::Grain::coarse);
   }
-  for (const auto& part : packet.small_log) on_seat_message(now, packet.header, part.shard, part.message);
-  for (const auto& part : packet.shard_log) on_shard_log(now, packet.header, part);
+  on_shard_log(now, packet);
   if (packet.control) on_control(now, peer, packet);
   if (wants_news) ask_for_news(sender, peer);
 }
@@ -120,18 +124,20 @@ void Provider::State::on_gossip(Instant now, wire::Packet& packet) {
   }
 }
 
-void Provider::State::on_shard_log(Instant now, const wire::Header& sender, const wire::ShardLogPart& part) {
-  const auto message = wire::decode_message(part.payload);
-  if (!message) {
-    ++counters.bad_format;
-    return;
+void Provider::State::on_shard_log(Instant now, const wire::Packet& packet) {
+  for (const auto& part : packet.small_log) on_seat_message(now, packet, part.shard, part.message);
+  for (const auto& part : packet.shard_log) {
+    if (const auto message = wire::decode_message(part.payload)) {
+      on_seat_message(now, packet, part.shard, *message);
+    } else {
+      ++counters.bad_format;
+    }
   }
-  on_seat_message(now, sender, part.shard, *message);
 }
 
-void Provider::State::on_seat_message(Instant now, const wire::Header& sender, const ShardId& shard,
+void Provider::State::on_seat_message(Instant now, const wire::Packet& packet, const ShardId& shard,
                                       const shard_log::Message& message) {
-  if (ending && shard_log::opens_seat(message)) return;
+  if ((ending || stand_in) && shard_log::opens_seat(message)) return;
   // A shard that we have left asks us to be its witness: a new seat with a new uuid (rule I14), not the ended
   // one.
   if (ended_seats.contains(shard) && shard != record.membership.shard && shard_log::opens_seat(message)) {
@@ -148,7 +154,10 @@ void Provider::State::on_seat_message(Instant now, const wire::Header& sender, c
     return drop_seat(shard);
   }
   if (shard_log::opens_seat(message) && vacant_seats.contains(shard)) await_install(now, shard);
-  seats.at(shard).step(now, sender.sender, message, StartNonce{sender.life.generation.value});
+  const bool by_stand_in = death_in(packet) != nullptr;
+  auto& seat = seats.at(shard);
+  seat.step(now, packet.header.sender, message, StartNonce{packet.header.life.generation.value}, by_stand_in);
+  if (stand_in && !by_stand_in && seat.votes()) stand_in_is_needed(now);
 }
 
 Holding Provider::State::holding(contract::Scope scope) {

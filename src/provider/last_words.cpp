@@ -49,16 +49,22 @@ void Provider::State::choose_bystanders(const std::vector<swim::MemberView>& vie
   std::for_each(views.begin(), own, consider);
 }
 
-void Provider::State::on_death(Instant now, const wire::Header& header, const wire::Died& died) {
+bool Provider::State::on_death(Instant now, const wire::Header& header, const wire::Died& died) {
   const auto& node = header.sender;
   if (!swim->find(node)) {
     ++counters.unknown_sender;
-    return;
+    return false;
   }
   auto& ended = ended_lives[node];
+  view_dirty |= ended < header.life;  // a stand-in says it with every packet
   ended = std::max(ended, header.life);
   swim->confirm_dead(now, node, header.life);
-  view_dirty = true;
+  tell_seat(now, header, died);
+  return true;
+}
+
+void Provider::State::tell_seat(Instant now, const wire::Header& header, const wire::Died& died) {
+  const auto& node = header.sender;
   const auto seat = seats.find(died.shard);
   if (seat == seats.end()) return;
   const StartNonce start{header.life.generation.value};

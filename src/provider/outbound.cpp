@@ -27,6 +27,11 @@ wire::Packet Provider::State::blank_packet(const Address& to) const {
 
 void Provider::State::transmit(const Address& to, wire::Packet&& packet, bool large) {
   if (durable_write == 0) return;  // our generation is not durable yet: be silent (start.cpp)
+  if (stand_in) {
+    packet.header = stand_in->header;
+    packet.header.observed = to;
+    packet.control = stand_in->died;
+  }
   Transmit item;
   item.to = to;
   item.bytes = wire::encode(packet);

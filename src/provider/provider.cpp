@@ -36,6 +36,7 @@ bool Provider::State::busy() const {
 }
 
 void Provider::State::pump(Instant now) {
+  if (stand_in) return pump_stand_in(now);
   look_for_own_address(now);
   for (bool quiet = false; !quiet;) {
     quiet = true;
@@ -196,10 +197,11 @@ void Provider::on_stream_failed(Instant now, const Address& to) {
 
 void Provider::on_timer(Instant now) {
   auto& state = *state_;
-  if (state.swim->next_deadline() <= now) state.swim->on_timer(now);
+  if (!state.stand_in && state.swim->next_deadline() <= now) state.swim->on_timer(now);
   for (auto& [shard, seat] : state.seats) {
     if (seat.next_deadline() <= now) seat.on_timer(now);
   }
+  if (state.stand_in) return state.pump(now);
   for (auto* space : {&*state.global, &*state.shard_gossip}) {
     if (space->next_deadline() <= now) space->on_timer(now);
   }
@@ -215,8 +217,10 @@ void Provider::on_persisted(Instant now, std::uint64_t sequence) {
 Instant Provider::next_deadline() const {
   const auto& state = *state_;
   Instant deadline =
-      std::min({state.swim->next_deadline(), state.next_tick, state.next_gossip, state.next_view,
-                state.global->next_deadline(), state.shard_gossip->next_deadline()});
+      state.stand_in
+          ? std::min(state.stand_in->greet_at, state.stand_in->needed_until)
+          : std::min({state.swim->next_deadline(), state.next_tick, state.next_gossip, state.next_view,
+                      state.global->next_deadline(), state.shard_gossip->next_deadline()});
   for (const auto& [shard, seat] : state.seats) deadline = std::min(deadline, seat.next_deadline());
   return deadline;
 }

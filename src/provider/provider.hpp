@@ -72,6 +72,11 @@ class Provider {
   // `file`: the whole state file as read, empty for a fresh node. On damage returns nullptr and sets `error`.
   static std::unique_ptr<Provider> start(const Settings& settings, std::string_view file, Instant now,
                                          std::uint64_t seed, std::string& error);
+  // For a node whose process has ended, from its file and one datagram of its last words: it votes in the node's
+  // shard logs and does nothing else. Its only event is a ClusterDown, when nobody needs it any more.
+  static std::unique_ptr<Provider> stand_in(const Settings& settings, std::string_view file,
+                                            std::string_view last_words, Instant now, std::uint64_t seed,
+                                            std::string& error);
   ~Provider();
 
   void on_datagram(Instant now, const Address& from, std::string_view bytes);

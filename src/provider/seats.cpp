@@ -27,7 +27,7 @@ const shard_log::ShardLog* Provider::State::own_seat() const {
 
 shard_log::Seat Provider::State::seat_identity(const ShardId& shard, const VoterUuid& uuid,
                                                bool has_core) const {
-  return {record.node, shard, uuid, StartNonce{record.generation.value}, has_core};
+  return {record.node, shard, uuid, StartNonce{record.generation.value}, has_core, stand_in.has_value()};
 }
 
 void Provider::State::open_vacant_seat(Instant now, const ShardId& shard, const VoterUuid& uuid) {
@@ -157,6 +157,7 @@ void Provider::State::drain_seat(Instant now, const ShardId& shard) {
     if (!VSWIM_RULE(fsync) && !output.records.empty()) seat->second.on_persisted(now, output.persist_upto);
     for (auto& n : output.notes) note(n.level, "shard " + shard.hex().substr(0, 8) + ": " + n.text);
     say_for_seat(shard, std::move(output.sends));
+    if (stand_in) continue;  // no Core hears of them, and the node's next start does what follows from them
     for (const auto& event : output.events) on_seat_event(now, shard, event);
   }
   VSWIM_ASSERT(false, "a seat never comes to rest");

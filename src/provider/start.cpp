@@ -105,14 +105,14 @@ bool Provider::State::start_from(Instant now, const std::vector<wire::FileRecord
     return false;
   }
   record = *history.node;
-  record.generation = record.generation.next();
+  if (!stand_in) record.generation = record.generation.next();
   wants_news = true;
   start_machines(now);
   swim->merge(now, history.members.members, true);
   global->apply_snapshot(now, history.gossip.global);
   for (auto& [shard, seat] : history.seats) {
     const bool moving = record.move.active;
-    const bool has_core = shard == record.membership.shard && !moving;
+    const bool has_core = shard == record.membership.shard && !moving && !stand_in;
     const auto identity = seat_identity(shard, seat.uuid, has_core);
     if (seat.records.empty()) {
       await_install(now, shard);
@@ -130,6 +130,7 @@ bool Provider::State::start_from(Instant now, const std::vector<wire::FileRecord
   // The new generation must be durable before anybody hears of it: nothing leaves the node before this write
   // is.
   rewrite_file();
+  if (stand_in) return true;
   note(NoteLevel::notice, "node " + record.node.hex() + " starts again, generation " +
                               std::to_string(record.generation.value) + ", " +
                               std::to_string(history.members.members.size()) + " known members");

@@ -10,6 +10,7 @@
 //   seats.cpp        shard-log seats: opening, events, ending
 //   view.cpp         SWIM + leases -> the contract's membership; witness candidates
 //   last_words.cpp   the death of a process: of this one, told by another; of others, heard
+//   stand_in.cpp     this node's votes after its death
 //   join.cpp         MEET            move.cpp  REPLICATE, NO ONE           forget.cpp  FORGET, RESET
 #pragma once
 
@@ -117,6 +118,17 @@ struct LastWords {
   bool operator==(const LastWords&) const = default;
 };
 
+// This node's process has ended, and another one has its file.
+struct StandIn {
+  wire::Header header;  // of its last words,
+  wire::Died died;      // which every packet repeats
+  Instant greet_at = Instant::never();
+  std::size_t greetings = 0;
+  Instant needed_until{};
+};
+
+const wire::Died* death_in(const wire::Packet& packet);  // null: its sender lives
+
 // What ProviderStatus' fields are made of: Core is told them again when any of this differs.
 struct ShownStatus {
   std::optional<NodeId> leader;
@@ -197,6 +209,7 @@ struct Provider::State {
   std::unordered_map<NodeId, std::uint8_t> witness_costs;  // by Core's word
   std::optional<ShownStatus> last_status;
   LastWords last_words;
+  std::optional<StandIn> stand_in;
   std::vector<NodeId> bystanders;            // of other shards, to whom this node's death is told
   std::map<NodeId, swim::Life> ended_lives;  // by their own last words
 
@@ -247,8 +260,8 @@ struct Provider::State {
   void on_bytes(Instant now, const Address& from, std::string_view bytes, Transport transport);
   void on_packet(Instant now, const Address& from, wire::Packet& packet);
   void on_gossip(Instant now, wire::Packet& packet);
-  void on_shard_log(Instant now, const wire::Header& sender, const wire::ShardLogPart& part);
-  void on_seat_message(Instant now, const wire::Header& sender, const ShardId& shard,
+  void on_shard_log(Instant now, const wire::Packet& packet);
+  void on_seat_message(Instant now, const wire::Packet& packet, const ShardId& shard,
                        const shard_log::Message& message);
   void on_control(Instant now, const Address& peer, const wire::Packet& packet);
   void ask_for_news(const NodeId& sender, const Address& peer);
@@ -324,8 +337,15 @@ struct Provider::State {
   // ---- last_words.cpp
   void prepare_last_words();
   void choose_bystanders(const std::vector<swim::MemberView>& views);
-  void on_death(Instant now, const wire::Header& header, const wire::Died& died);
+  bool on_death(Instant now, const wire::Header& header, const wire::Died& died);  // false: of a stranger
+  void tell_seat(Instant now, const wire::Header& header, const wire::Died& died);
   bool has_died(const swim::MemberUpdate& member) const;  // in this very life
+
+  // ---- stand_in.cpp
+  void on_packet_as_stand_in(Instant now, const Address& peer, const wire::Packet& packet);
+  void pump_stand_in(Instant now);
+  void stand_in_is_needed(Instant now);
+  void greet();
 
   // ---- join.cpp
   bool alone() const;

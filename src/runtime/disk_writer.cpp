@@ -21,6 +21,8 @@ DiskWriter::~DiskWriter() {
   thread_.join();
 }
 
+void DiskWriter::run_in_thread(std::function<void()> work) { asio::post(disk_context_, std::move(work)); }
+
 void DiskWriter::write(provider::DiskWrite write) {
   if (stopped_) return;
   ++writes_;

@@ -30,6 +30,7 @@ class DiskWriter {
   DiskWriter(asio::io_context& node_context, std::unique_ptr<StateFile> file, Durable durable, Failed failed);
   ~DiskWriter();  // waits for the write in progress; what still waits is dropped
 
+  void run_in_thread(std::function<void()> work);  // behind what was begun before
   void write(provider::DiskWrite write);
   bool idle() const { return waiting_.empty() && !busy_; }
   std::uint64_t syncs() const { return syncs_; }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <asio/post.hpp>
 #include <chrono>
+#include <thread>
 #include <utility>
 #include <variant>
 
@@ -10,6 +11,7 @@
 #include "runtime/node_info.hpp"
 #include "runtime/sentinel_port.hpp"
 #include "runtime/sockaddr.hpp"
+#include "runtime/stand_in.hpp"
 #include "runtime/state_file.hpp"
 
 namespace vswim::runtime {
@@ -22,6 +24,8 @@ constexpr Duration publish_interval = seconds(1);
 constexpr Duration flush_limit = milliseconds(200);
 constexpr auto flush_poll = std::chrono::milliseconds(2);
 constexpr int free_port_tries = 32;
+constexpr Duration port_limit = seconds(2);  // for a process that ends to close it
+constexpr auto port_poll = std::chrono::milliseconds(1);
 
 // Everything the provider counts as refused input: a frame that raises it was worthless.
 std::uint64_t refused_inputs(const provider::Counters& c) {
@@ -56,13 +60,17 @@ Driver::~Driver() = default;
 // ---- start ----
 
 bool Driver::open(std::string& error) {
-  auto file = StateFile::open(settings_.directory, settings_.state_file, error);
-  if (!file || !open_sockets(error) || !open_sentinel(error)) return false;
+  auto file = StateFile::open(settings_.directory, settings_.state_file, error,
+                              stands_in() ? StateFile::Opener::stand_in : StateFile::Opener::server);
+  if (!file || !take_sockets(error) || !open_sentinel(error)) return false;
   settings_.provider.advertised = completed(settings_.provider.advertised);
   settings_.provider.datagram_bytes_max -= security_.datagram_bytes_reserved();
   const auto now = instant_now();
   const auto contents = file->take_contents();
-  provider_ = provider::Provider::start(settings_.provider, contents, now, settings_.seed, error);
+  provider_ = stands_in()
+                  ? provider::Provider::stand_in(settings_.provider, contents, settings_.last_words, now,
+                                                 settings_.seed, error)
+                  : provider::Provider::start(settings_.provider, contents, now, settings_.seed, error);
   if (!provider_) return false;
   if (file->torn_bytes() > 0) {
     mailbox_.post({}, {{NoteLevel::notice, "cut " + std::to_string(file->torn_bytes()) +
@@ -76,7 +84,10 @@ bool Driver::open(std::string& error) {
         halt("the state file cannot be written any more (" + failure +
              "); this node is out of the cluster until it is restarted on a disk that works");
       });
-  if (settings_.keeper != nullptr) mailbox_.post({}, {settings_.keeper->introduction()});
+  if (auto* keeper = settings_.keeper) {
+    disk_->run_in_thread([keeper] { keeper->hold_file(); });
+    mailbox_.post({}, {keeper->introduction()});
+  }
   publish(now);
   return true;
 }
@@ -98,6 +109,16 @@ std::unique_ptr<StreamSender> Driver::make_sender() {
       [this](const Address& to, const std::string& reason) {
         refused(to, seal::Refusal::peer_refused, reason);
       });
+}
+
+// The port may still be a dead server's, or its stand-in's.
+bool Driver::take_sockets(std::string& error) {
+  const auto limit = instant_now() + port_limit;
+  for (bool ends = stands_in(); !open_sockets(error); std::this_thread::sleep_for(port_poll)) {
+    ends = ends || dismiss_stand_in(settings_);
+    if (!ends || instant_now() > limit) return false;
+  }
+  return true;
 }
 
 bool Driver::open_sockets(std::string& error) {
@@ -184,12 +205,18 @@ void Driver::refused(const Address& from, seal::Refusal why, const std::string& 
 
 void Driver::set_keyring(seal::Keyring keyring) {
   if (!security_.set_keyring(keyring)) return;
+  settings_.keyring = std::move(keyring);
+  leave_last_words();
   listener_.on_keyring_changed();
   sender_->on_keyring_changed();
   publish(instant_now());
 }
 
-void Driver::set_loopback_only(bool only) { security_.set_loopback_only(only); }
+void Driver::set_loopback_only(bool only) {
+  settings_.loopback_only = only;
+  security_.set_loopback_only(only);
+  leave_last_words();
+}
 
 void Driver::set_sentinel(const sentinel::Settings& settings) {
   if (sentinel_) sentinel_->configure(settings);
@@ -284,7 +311,8 @@ void Driver::leave_last_words() {
     if (auto datagram = security_.seal_last(word.to, word.bytes))
       words.push_back({word.to, datagrams_.local_address_for(word.to), std::move(*datagram)});
   }
-  settings_.keeper->leave(words);
+  settings_.keeper->leave(words, {last_words_.empty() ? "" : last_words_.front().bytes, settings_.keyring,
+                                  settings_.loopback_only});
 }
 
 void Driver::note_event(const contract::Event& event) {

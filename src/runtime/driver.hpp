@@ -49,6 +49,8 @@ class Driver {
   std::uint16_t bus_port() const { return settings_.bus_port; }
 
  private:
+  bool stands_in() const { return !settings_.last_words.empty(); }
+  bool take_sockets(std::string& error);
   bool open_sockets(std::string& error);
   bool open_sentinel(std::string& error);
   Address completed(Address advertised) const;

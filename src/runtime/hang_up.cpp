@@ -32,8 +32,8 @@ void hang_up_after(pid_t server, RobustMutex& held) {
   held.outlive(server);  // nobody else could have the server's ports
   for (int file = STDERR_FILENO + 1, all = places_for_files(); file < all; ++file) {
     const int domain = option_of(file, SO_DOMAIN);
-    if (domain != AF_INET && domain != AF_INET6) {
-      close(file);  // its disk may be unmounted, its state file opened
+    if ((domain != AF_INET && domain != AF_INET6) || option_of(file, SO_TYPE) == SOCK_DGRAM) {
+      close(file);  // its disk may be unmounted, its state file opened, the port of its bus bound
       continue;
     }
     shutdown(file, option_of(file, SO_ACCEPTCONN) == 1 ? SHUT_RDWR : SHUT_WR);

@@ -35,6 +35,7 @@ void pause_for(int milliseconds) {
 
 struct Keeper::Shared {
   RobustMutex server, node;  // held by the threads that act for this node
+  RobustMutex file;          // and by the one that writes its state file
   RobustMutex keeper;        // held by the keeper
   std::atomic<pid_t> process{0};
   std::atomic<bool> watches{false};
@@ -55,21 +56,32 @@ struct Keeper::Shared {
   struct Words {
     std::size_t count = 0;
     std::array<Datagram, words_max> datagrams;
+    std::size_t plain_size = 0, secret_count = 0;
+    std::array<char, word_bytes_max> plain;
+    std::array<seal::Secret, seal::Keyring::keys_max> secrets;
+    bool loopback_only = false;
+
+    Will will() const {
+      Will made{{plain.data(), plain_size}, {}, loopback_only};
+      std::string error;  // they were one ring before
+      for (std::size_t i = 0; i < secret_count; ++i) made.keyring.install(secrets[i], error);
+      return made;
+    }
   };
   std::array<Words, 2> copies;
   std::atomic<std::size_t> current{0};  // of the copies; the other one may be half written
 };
 
-void Keeper::start() {
+void Keeper::start(const Heir& heir) {
   auto* const memory = share<Shared>();
   if (memory == nullptr) return fail("no memory can be shared: " + std::string(std::strerror(errno)));
   auto& shared = *memory;
   shared.server.lock();
   const pid_t server = getpid();
   // The process between the two ends with the keeper's mutex: that shows the keeper whether this kernel tells
-  // of the dead.
+  // of the dead. By fork(), after which memory can be allocated whatever other threads were doing.
   const int error = start_apart(
-      process_name, _Fork, [&] { shared.keeper.lock(); }, [&] { watch(shared, server); });
+      process_name, fork, [&] { shared.keeper.lock(); }, [&] { watch(shared, server, heir); });
   if (error != 0) return fail("no process can be started: " + std::string(std::strerror(error)));
   const auto limit = std::chrono::steady_clock::now() + start_limit;
   while (!shared.watches && std::chrono::steady_clock::now() < limit) std::this_thread::sleep_for(start_poll);
@@ -82,7 +94,7 @@ void Keeper::start() {
   hang_up_after_this_process();
 }
 
-void Keeper::watch(Shared& shared, pid_t server) {
+void Keeper::watch(Shared& shared, pid_t server, const Heir& heir) {
   shared.process = getpid();
   close_all_files();
   if (chdir("/") != 0 || !shared.keeper.inherit()) return;
@@ -98,13 +110,20 @@ void Keeper::watch(Shared& shared, pid_t server) {
     pause_for(pause);
     say();
   }
+  if (!heir || left.plain_size == 0) return;
+  shared.file.outlive(server);
+  heir(left.will());
+}
+
+void Keeper::hold_file() {
+  if (shared_ != nullptr) shared_->file.lock();
 }
 
 void Keeper::hold() {
   if (shared_ != nullptr) shared_->node.lock();
 }
 
-void Keeper::leave(const std::vector<Word>& words) {
+void Keeper::leave(const std::vector<Word>& words, const Will& will) {
   if (shared_ == nullptr) return;
   const auto next = 1 - shared_->current;
   auto& copy = shared_->copies[next];
@@ -117,6 +136,11 @@ void Keeper::leave(const std::vector<Word>& words) {
     datagram.size = bytes.size();
     std::ranges::copy(bytes, datagram.bytes.begin());
   }
+  copy.plain_size = will.last_words.size() > word_bytes_max ? 0 : will.last_words.size();
+  std::copy_n(will.last_words.begin(), copy.plain_size, copy.plain.begin());
+  copy.secret_count = will.keyring.secrets().size();
+  std::ranges::copy(will.keyring.secrets(), copy.secrets.begin());
+  copy.loopback_only = will.loopback_only;
   shared_->current = next;
 }
 
@@ -138,8 +162,8 @@ Note Keeper::introduction() const {
     return {failed_ ? NoteLevel::warning : NoteLevel::notice,
             "no keeper: " + missing_ + ". When this server dies, the others wait for its lease to end"};
   }
-  const std::string text =
-      "keeper: process " + std::to_string(process()) + " tells the others at once when this server has died";
+  const std::string text = "keeper: process " + std::to_string(process()) +
+                           " tells the others at once when this server has died, and votes in its place";
   if (getpid() != 1) return {NoteLevel::notice, text};
   return {NoteLevel::warning, text +
                                   ", if it can: the server is process 1 of its container, and with that one "

@@ -1,5 +1,6 @@
 // A process beside the server that knows at once when the server has ended, and then sends what its node has
-// left to say. It runs no protocol, allocates nothing, and holds no file, port or lock of the server.
+// left to say. Until then it runs no protocol, allocates nothing, and holds no file, port or lock of the server.
+// Afterwards it may stand in for the node (stand_in.hpp).
 //
 // Whoever acts for this node holds a robust mutex and never lets go of it: the server's main thread, the only
 // one that executes commands, and the node's thread, the only one that decides and speaks on the bus. The
@@ -17,11 +18,13 @@
 #include <sys/types.h>
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <vector>
 
 #include "base/address.hpp"
 #include "base/note.hpp"
+#include "seal/keyring.hpp"
 
 namespace vswim::runtime {
 
@@ -33,14 +36,24 @@ class Keeper {
   };
   static constexpr std::size_t words_max = 48, word_bytes_max = 1'280;  // what is beyond is not said
 
+  struct Will {              // what a stand-in has to know beside the settings of the start
+    std::string last_words;  // one datagram of them, not sealed; empty: the node leaves none
+    seal::Keyring keyring;
+    bool loopback_only = false;
+  };
+  using Heir = std::function<void(const Will&)>;
+
+  // `heir` runs in the keeper when the words are said and no thread writes the state file any more.
   // In the main thread, before it has much memory and before there are others. What is shared stays until the
   // process ends: a mutex that is held must not go.
-  void start();
+  void start(const Heir& heir = {});
+
+  void hold_file();  // by the thread that writes the state file
 
   // ---- of the node's thread ----
   void hold();
   // In the place of the former ones. Never waits; the keeper finds either of them whole.
-  void leave(const std::vector<Word>& words);
+  void leave(const std::vector<Word>& words, const Will& will);
   std::string status() const;  // "yes", or "no: " or "maybe: " and why
 
   int process() const;        // its id; 0 without one
@@ -49,7 +62,7 @@ class Keeper {
  private:
   struct Shared;
   void fail(const std::string& reason);
-  static void watch(Shared& shared, pid_t server);
+  static void watch(Shared& shared, pid_t server, const Heir& heir);
 
   Shared* shared_ = nullptr;
   std::string missing_ = "swim.keeper is no";

@@ -47,6 +47,7 @@ struct NodeSettings {
   bool loopback_only = false;  // refuse what comes from other machines
   Keeper* keeper = nullptr;    // says what there is to say after this process; outlives the node
   std::shared_ptr<const sentinel::Settings> sentinel;  // none: there is no such port
+  std::string last_words;  // of the node, which has died: this is its stand-in (stand_in.hpp)
 };
 
 class Node {

@@ -42,13 +42,14 @@ constexpr auto other_files = std::chrono::milliseconds(10);  // closed right beh
 
 // Empty when locked; else why not, with the holder's process id where the kernel tells it. A process that has
 // just died may have its files open for a moment (hang_up.hpp).
-std::string take_lock(int fd, const std::string& path) {
+std::string take_lock(int fd, const std::string& path, StateFile::Opener opener) {
+  const bool server = opener == StateFile::Opener::server;
   struct flock lock {};
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;
   const auto limit = std::chrono::steady_clock::now() + last_files;
   for (bool waited = false;; waited = true) {
-    if (::fcntl(fd, F_SETLK, &lock) == 0) {
+    if (::fcntl(fd, server ? F_SETLK : F_OFD_SETLK, &lock) == 0) {
       if (waited) std::this_thread::sleep_for(other_files);
       return {};
     }
@@ -56,11 +57,14 @@ std::string take_lock(int fd, const std::string& path) {
     if (code != EACCES && code != EAGAIN) return system_error("cannot lock " + path, code);
     struct flock other = lock;
     const bool told = ::fcntl(fd, F_GETLK, &other) == 0 && other.l_type != F_UNLCK && other.l_pid > 0;
-    const bool lives = told && !has_ended(other.l_pid);
+    const bool lives = server && told && !has_ended(other.l_pid);
     if (lives || std::chrono::steady_clock::now() > limit) {
       return path + " is held by " + (told ? "process " + std::to_string(other.l_pid) : "another process") +
              ": two servers must not share a state file; stop that server or give this one another dir or "
              "cluster-config-file";
+    }
+    if (server) {  // a stand-in may have begun to watch only now
+      const FileDescriptor again(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
@@ -78,7 +82,7 @@ FileDescriptor::~FileDescriptor() {
 }
 
 std::unique_ptr<StateFile> StateFile::open(const std::string& directory, const std::string& name,
-                                           std::string& error) {
+                                           std::string& error, Opener opener) {
   fs::path place = fs::path(directory) / name;
   if (name.empty() || !place.has_filename()) {
     error = "the state file needs a name, not \"" + name + "\"";
@@ -96,7 +100,7 @@ std::unique_ptr<StateFile> StateFile::open(const std::string& directory, const s
     place = real;
   }
   std::unique_ptr<StateFile> file(new StateFile(place.parent_path(), place.filename()));
-  if (!file->open_locked(error) || !file->read_contents(error)) return nullptr;
+  if (!file->open_locked(opener, error) || !file->read_contents(error)) return nullptr;
   return file;
 }
 
@@ -112,7 +116,7 @@ std::string StateFile::link(const std::string& from, const std::string& to, cons
                 : std::string();
 }
 
-bool StateFile::open_locked(std::string& error) {
+bool StateFile::open_locked(Opener opener, std::string& error) {
   directory_handle_ = FileDescriptor(::open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!directory_handle_.valid()) {
     error = system_error("cannot open the directory " + directory_ + " of the state file", errno) +
@@ -120,14 +124,15 @@ bool StateFile::open_locked(std::string& error) {
     return false;
   }
   const auto lock_path = path() + ".lock";
-  lock_ = FileDescriptor(::open(lock_path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644));
+  const int flags = O_RDWR | O_CLOEXEC | (opener == Opener::server ? O_CREAT : 0);
+  lock_ = FileDescriptor(::open(lock_path.c_str(), flags, 0644));
   if (!lock_.valid()) {
     error = system_error("cannot create " + lock_path, errno);
     return false;
   }
-  error = take_lock(lock_.get(), lock_path);
+  error = take_lock(lock_.get(), lock_path, opener);
   if (!error.empty()) return false;
-  file_ = FileDescriptor(::open(path().c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644));
+  file_ = FileDescriptor(::open(path().c_str(), flags, 0644));
   if (!file_.valid()) {
     error = system_error("cannot open the state file " + path(), errno);
     return false;

@@ -11,6 +11,7 @@
 // second fsync would say "fine" of lost data. Every later call repeats the first error.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -38,8 +39,10 @@ class StateFile {
   // nullptr and says what is wrong and what to do. The lock is the process's (fcntl), not the descriptor's: a
   // server's forked children (BGSAVE) do not keep it when the server dies. For the same reason it does not
   // guard against a second node on the same file inside one process; the busy port does.
+  // A stand-in's lock names no process, so that a server waits for it; it ends when the server opens the lock.
+  enum class Opener : std::uint8_t { server, stand_in };
   static std::unique_ptr<StateFile> open(const std::string& directory, const std::string& name,
-                                         std::string& error);
+                                         std::string& error, Opener opener = Opener::server);
   ~StateFile();
 
   // Lets an `open` in the folder `to` find the file that one in `from` does. Empty, or why it will not.
@@ -54,7 +57,7 @@ class StateFile {
  private:
   StateFile(std::string directory, std::string name)
       : directory_(std::move(directory)), name_(std::move(name)) {}
-  bool open_locked(std::string& error);
+  bool open_locked(Opener opener, std::string& error);
   bool read_contents(std::string& error);
   void make_room(std::size_t bytes);
   void drop_room();

@@ -5,7 +5,7 @@
 namespace vswim::shard_log {
 
 void ShardLog::State::on_death(Instant now, const Death& death) {
-  if (ended || vacant() || death.node == seat.node) return;
+  if (ended || vacant() || (death.node == seat.node && !seat.stands_in)) return;
   if (auto* office = leading(); office != nullptr && office->table.died(death.node, death.start)) {
     settle(now);
     const bool proves = office->active && !office->install && deadline(now) > now;
@@ -19,6 +19,8 @@ void ShardLog::State::on_death(Instant now, const Death& death) {
   promise.outlive(ballot);
   fallen = std::max(fallen, ballot);
   if (leader_ballot != ballot || leading() != nullptr) return;
+  call_stand_ins();
+  if (heard_at == Instant::long_ago()) return;  // it is told more than once
   heard_at = Instant::long_ago();
   not_before = std::max(not_before, now);
   if (standing() != nullptr && !standing()->preparing) role = Follower{};

@@ -22,6 +22,7 @@ Duration patience(Duration first, const Ballot& standing, const Ballot& led) {
 Instant ShardLog::State::stand_at() const {
   if (!may_lead() || leading() != nullptr || standing() != nullptr) return Instant::never();
   if (lease_released && lone_voter()) return Instant::never();
+  if (seat.stands_in) return stand_in_stands_at();
   const auto free = std::max({promise.free_at(), not_before, heard_at + settings.lease_ttl});
   if (lone_voter()) return free;
   auto place = rank;
@@ -244,13 +245,14 @@ void ShardLog::State::lead(Instant now) {
     const auto promised = candidate.committed.find(voter.node);
     if (promised != candidate.committed.end()) {
       peer.committed = promised->second;
-      peer.heard = now;
+      hear(now, peer);
     }
     // Rule L9: everybody may still hold a lease of the released ballot.
     if (voter.role != Role::witness && voter.node != dead && candidate.released_until > now)
       office.table.suspect(voter.node, candidate.released_until);
   }
-  if (candidate.released_until > now) office.table.suspect(seat.node, candidate.released_until);
+  if (candidate.released_until > now && !seat.stands_in)
+    office.table.suspect(seat.node, candidate.released_until);
   office.table.lives(seat.node, seat.start);
   if (leader_ballot.round != 0 && leader_ballot.node != seat.node && now - heard_at >= fraction(2) &&
       heard_at > Instant::long_ago()) {

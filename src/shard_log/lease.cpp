@@ -77,6 +77,12 @@ bool LeaseTable::died(const NodeId& node, StartNonce start) {
   return had;
 }
 
+void LeaseTable::stood_in(const NodeId& node, StartNonce start) {
+  const auto found = holders_.find(node);
+  if (found == holders_.end() || (VSWIM_RULE(l12) && start < found->second.start)) return;
+  found->second.until = found->second.suspected = Instant::long_ago();
+}
+
 void LeaseTable::suspect(const NodeId& node, Instant until) {
   auto& holder = holders_[node];
   holder.suspected = std::max(holder.suspected, until);

@@ -57,6 +57,9 @@ class LeaseTable {
   bool released(const NodeId& node, StartNonce start, RequestNumber number);
   // Rule L11: no lease that this leader granted outlives the start that has it. True when one ended.
   bool died(const NodeId& node, StartNonce start);
+  // Rule L12: the stand-in of `start` has answered this leader, so no start of that node has a lease, of whichever
+  // leader.
+  void stood_in(const NodeId& node, StartNonce start);
   // Rule L9: whoever might hold a lease of a released ballot.
   void suspect(const NodeId& node, Instant until);
 

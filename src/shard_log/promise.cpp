@@ -16,7 +16,14 @@ void Promise::restore(const Ballot& promised, Duration ttl_max) {
 }
 
 void Promise::start_silence(Instant now) {
-  if (VSWIM_RULE(l7)) silent_until_ = now + ttl_max_.scaled_ppm(drift(drift_ppm_));
+  if (!VSWIM_RULE(l7)) return;
+  silent_until_ = now + ttl_max_.scaled_ppm(drift(drift_ppm_));
+  resumed_ = promised_;
+  if (VSWIM_RULE(l7_grants)) released_until_ = silent_until_;  // of any earlier ballot, leases may run on
+}
+
+Instant Promise::silent_until(const Ballot& ballot) const {
+  return resumes(ballot) ? Instant::long_ago() : silent_until_;
 }
 
 void Promise::promise(Instant now, const Ballot& ballot) {
@@ -50,7 +57,9 @@ Instant Promise::owed_until(const Ballot& ballot) const {
   return supported_ == ballot ? lead_until_ : std::max(lead_until_, support_until_);
 }
 
-Instant Promise::free_at(const Ballot& ballot) const { return std::max(silent_until_, owed_until(ballot)); }
+Instant Promise::free_at(const Ballot& ballot) const {
+  return std::max(silent_until(ballot), owed_until(ballot));
+}
 
 bool Promise::owes_another(Instant now, const Ballot& ballot) const { return owed_until(ballot) > now; }
 
@@ -64,6 +73,7 @@ Duration Promise::wait(Instant now, const Ballot& ballot) const {
 }
 
 void Promise::release(const Ballot& ballot) {
+  if (resumes(ballot)) silent_until_ = Instant::long_ago();
   if (supported_ == ballot) {
     released_until_ = std::max(released_until_, support_until_);
     support_until_ = Instant::long_ago();

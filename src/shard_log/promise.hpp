@@ -17,9 +17,11 @@ class Promise {
   Duration ttl_max() const { return ttl_max_; }
   // After a start (rule L7); `ttl_max` was the largest T ever promised.
   void restore(const Ballot& promised, Duration ttl_max);
-  void start_silence(Instant now);  // it promises nothing, supports nobody, does not stand; it takes entries
-  bool silent(Instant now) const { return now < silent_until_; }
-  Instant silent_until() const { return silent_until_; }
+  // No D but that of the ballot it promised last can rest on its former life. So it goes on with that one. To all
+  // others it is silent, until its time is over or that ballot is: it promises nothing, supports nobody, does not
+  // stand; it takes entries.
+  void start_silence(Instant now);
+  bool silent(Instant now, const Ballot& ballot) const { return now < silent_until(ballot); }
 
   void promise(Instant now, const Ballot& ballot);
   bool raise_ttl(Duration ttl);  // true: it is larger than ever and must be durable before the answer
@@ -50,6 +52,8 @@ class Promise {
 
  private:
   Instant owed_until(const Ballot& ballot) const;
+  Instant silent_until(const Ballot& ballot) const;
+  bool resumes(const Ballot& ballot) const { return ballot == resumed_ && ballot.round != 0; }
 
   struct Mark {
     PersistSequence sequence;
@@ -62,6 +66,7 @@ class Promise {
   Duration ttl_max_;
   Instant promised_at_ = Instant::long_ago();
   Instant silent_until_ = Instant::long_ago();
+  Ballot resumed_;  // what was promised at the start
   Ballot supported_;
   Instant support_until_ = Instant::long_ago();
   Instant lead_until_ = Instant::long_ago();

@@ -193,8 +193,8 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Appended& messag
   if (!VSWIM_RULE(s2) && office->frozen && message.supports)
     office->frozen = std::max(*office->frozen, terms.leader_deadline(message.sent));
   if (message.epoch > configuration.epoch || office->install) return;
-  peer.heard = now;
-  if (office->predecessor == from) office->predecessor.reset();
+  hear(now, peer);
+  if (office->predecessor == from && !stand_ins.contains(from)) office->predecessor.reset();
   peer.epoch = message.epoch;
   if (message.epoch < configuration.epoch) return;
   if (message.supports && message.sent <= now && message.sent >= office->since) {
@@ -269,7 +269,7 @@ void ShardLog::State::activate(Instant now) {
   told_configuration();
   notify(now);
   answer_changes(now);
-  if (office.predecessor) report_peers(now);
+  if (office.predecessor || !stand_ins.empty()) report_peers(now);
   if (!office.changes.empty()) office.heartbeat_at = now;  // the next change of voters may begin
   send_proposals(now, 0);
 }

@@ -166,7 +166,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Installed& messa
   if (peer == office->peers.end() || peer->second.voter.uuid != message.voter) return;
   if (message.epoch != configuration.epoch) return;
   peer->second.epoch = message.epoch;
-  peer->second.heard = now;
+  hear(now, peer->second);
   if (sane && message.sent >= office->since)
     peer->second.supported = std::max(peer->second.supported, message.sent);
   out.send(from, blank_append(now, *office));  // its answer says where to begin
@@ -223,7 +223,7 @@ void ShardLog::State::try_start(Instant now) {
     peer.epoch = configuration.epoch;
     peer.committed = finished.snapshot.revision;
     peer.supported = installed->second;  // rule S3
-    peer.heard = now;
+    hear(now, peer);
   }
   AcceptRecord record{fresh.ballot, log.last(), std::nullopt, {}};
   log.replace(log.last(), {}, fresh.ballot);

@@ -55,6 +55,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const LeaseRequest& me
     out.send(from,
              LeaseGrant{configuration.epoch, office->ballot, message.start, message.number, *d, settled});
   }
+  if (seat.stands_in) hand_to(now, from);
 }
 
 void ShardLog::State::on(Instant now, const NodeId& from, const LeaseRelease& message) {
@@ -127,7 +128,8 @@ void ShardLog::State::report_peers(Instant now) {
     const auto& line = office->table.at(voter.node);
     if (VSWIM_RULE(l10) && line.until > now) continue;
     const bool quiet = now - std::max(line.asked, office->since) >= fraction(2);
-    if (quiet || office->predecessor == voter.node) report(voter.node, true);
+    if (quiet || office->predecessor == voter.node || stand_ins.contains(voter.node))
+      report(voter.node, true);
   }
 }
 

@@ -11,12 +11,16 @@ ShardLog::~ShardLog() = default;
 ShardLog::ShardLog(ShardLog&&) noexcept = default;
 ShardLog& ShardLog::operator=(ShardLog&&) noexcept = default;
 
-void ShardLog::State::step(Instant now, const NodeId& from, const Message& message, StartNonce start) {
+void ShardLog::State::step(Instant now, const NodeId& from, const Message& message, StartNonce start,
+                           bool by_stand_in) {
   if (from == seat.node) return;
   clock = now;
+  note_speaker(now, from, message, by_stand_in);
   const auto* answer = std::get_if<Appended>(&message);
-  if (answer != nullptr && leading() != nullptr && answer->ballot == leading()->ballot)
+  if (answer != nullptr && leading() != nullptr && answer->ballot == leading()->ballot) {
     leading()->table.lives(from, start);
+    if (by_stand_in) on_stand_in_answer(now, from, start);
+  }
   std::visit([&](const auto& one) { on(now, from, one); }, message);
   after_input(now);
 }
@@ -72,8 +76,9 @@ Instant ShardLog::State::next_deadline() const {
   return next;
 }
 
-void ShardLog::step(Instant now, const NodeId& from, const Message& message, StartNonce start) {
-  state_->step(now, from, message, start);
+void ShardLog::step(Instant now, const NodeId& from, const Message& message, StartNonce start,
+                    bool by_stand_in) {
+  state_->step(now, from, message, start, by_stand_in);
 }
 void ShardLog::on_timer(Instant now) { state_->tick(now); }
 Instant ShardLog::next_deadline() const { return state_->next_deadline(); }
@@ -258,6 +263,7 @@ const Configuration& ShardLog::configuration() const { return state_->configurat
 const std::optional<NodeId>& ShardLog::leader() const { return state_->leader; }
 // Else it only finishes a change.
 bool ShardLog::leads() const { return state_->leading() != nullptr && state_->may_lead(); }
+bool ShardLog::votes() const { return state_->is_voter(); }
 Instant ShardLog::leader_deadline() const { return state_->deadline(state_->clock); }
 bool ShardLog::has_majority_contact() const {
   return leads() ? leader_deadline() > state_->clock

@@ -1,5 +1,5 @@
 // One node's seat in one shard's log: voter (data or witness), learner, and, where this node's Core belongs
-// to the shard, lease holder. Sans-IO. Viewstamped/Multi-Paxos style log with a quorum commit, leases L1-L11,
+// to the shard, lease holder. Sans-IO. Viewstamped/Multi-Paxos style log with a quorum commit, leases L1-L12,
 // and voter changes by seal-copy-start S1-S5: docs/safety.md has the argument, and each rule in a line. The
 // invariants I1-I18 are this machine's.
 //
@@ -48,6 +48,7 @@ struct Seat {
   StartNonce start;  // this life of this node
   bool has_core =
       false;  // this node's Core is a member of this shard: the seat requests leases and notifies Core
+  bool stands_in = false;  // that life is over: another process votes from its file (rule L12)
 };
 
 struct WitnessCandidates {  // best first
@@ -152,8 +153,9 @@ class ShardLog {
   ShardLog(ShardLog&&) noexcept;
   ShardLog& operator=(ShardLog&&) noexcept;
 
-  // `start`: of the sender, if that is known.
-  void step(Instant now, const NodeId& from, const Message& message, StartNonce start = {});
+  // `start`: of the sender, if that is known; `by_stand_in`: it has died, and its stand-in speaks.
+  void step(Instant now, const NodeId& from, const Message& message, StartNonce start = {},
+            bool by_stand_in = false);
   void on_timer(Instant now);
   void on_persisted(Instant now, PersistSequence upto);
   // Somebody's process has ended, by proof (rule L11); and what ends with this one: round 0: no ballot.
@@ -198,6 +200,7 @@ class ShardLog {
   const Configuration& configuration() const;
   const std::optional<NodeId>& leader() const;
   bool leads() const;
+  bool votes() const;
   Instant leader_deadline() const;
   bool has_majority_contact() const;
   bool answers(const NodeId& node, Instant now) const;  // to this node, the leader

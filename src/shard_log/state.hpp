@@ -14,6 +14,7 @@
 //   witnesses.cpp       who is asked for a seat, and which witnesses the shard gets
 //   absence.cpp         who is there, and whose vote goes to others
 //   death.cpp           what the end of a process proves (L11)
+//   stand_in.cpp        the vote of a node whose process has ended, at both ends (L12)
 #pragma once
 
 #include <deque>
@@ -187,6 +188,10 @@ struct ShardLog::State {
   Epoch told_epoch;  // of the last ConfigurationChanged
   Epoch waited_for;  // an Install of this epoch was waited for
 
+  // stand-ins
+  std::set<NodeId> stand_ins;               // members whose newest word came from theirs
+  Instant called_at = Instant::long_ago();  // of a stand-in: since when a living member looks for a leader
+
   // this node's Core
   LeaseHolder holder;
   bool lease_told = false;  // LeaseUntil without LeaseLost since
@@ -214,7 +219,7 @@ struct ShardLog::State {
   bool told_no_witness = false;
 
   // ---- shard_log.cpp
-  void step(Instant now, const NodeId& from, const Message& message, StartNonce start);
+  void step(Instant now, const NodeId& from, const Message& message, StartNonce start, bool by_stand_in);
   void tick(Instant now);
   void after_input(Instant now);
   Instant next_deadline() const;
@@ -289,6 +294,14 @@ struct ShardLog::State {
   Ballot dying_ballot() const;
   // Nobody was promised anything since.
   bool leader_fell() const { return fallen.round != 0 && promise.promised() == fallen; }
+
+  // ---- stand_in.cpp
+  void note_speaker(Instant now, const NodeId& from, const Message& message, bool by_stand_in);
+  void hear(Instant now, Peer& peer) const;  // a sign of life, unless a stand-in gave it
+  void on_stand_in_answer(Instant now, const NodeId& node, StartNonce start);
+  void call_stand_ins();
+  Instant stand_in_stands_at() const;
+  void hand_to(Instant now, const NodeId& member);
 
   // ---- election.cpp
   Instant stand_at() const;

@@ -52,7 +52,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Append& message)
     if (leading() != nullptr && message.ballot > leading()->ballot) step_down(now);
     return;
   }
-  const bool silent = promise.silent(now);
+  const bool silent = promise.silent(now, message.ballot);
   const auto before = vow;
   if (message.ballot > promise.promised()) {
     if (silent && !message.whole) return;  // rule L7: it may accept entries, nothing else

@@ -147,7 +147,18 @@ void Cluster::restart(NodeIndex index, StartOptions options) {
   nodes_[index]->start(options);
 }
 
+void Cluster::wipe_disk(NodeIndex index) {
+  nodes_[index]->end_stand_in();
+  nodes_[index]->disk().wipe();
+}
+
+bool Cluster::rot_disk(NodeIndex index) {
+  nodes_[index]->end_stand_in();
+  return nodes_[index]->disk().rot();
+}
+
 void Cluster::move_address(NodeIndex index, std::vector<Address> seeds) {
+  nodes_[index]->end_stand_in();
   auto& config = nodes_[index]->config();
   config.bus = bus_address(addresses_given_++);
   config.seeds = std::move(seeds);

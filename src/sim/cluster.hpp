@@ -47,9 +47,9 @@ class Cluster {
   // ---- nodes
   NodeIndex add_node();  // a fresh one, started
   void crash(NodeIndex node);
-  void restart(NodeIndex node, StartOptions options = {});         // its clock error is drawn anew
-  void wipe_disk(NodeIndex node) { nodes_[node]->disk().wipe(); }  // of a dead node
-  bool rot_disk(NodeIndex node) { return nodes_[node]->disk().rot(); }
+  void restart(NodeIndex node, StartOptions options = {});  // its clock error is drawn anew
+  void wipe_disk(NodeIndex node);                           // of a dead node
+  bool rot_disk(NodeIndex node);
   void fix_clock(NodeIndex node, std::int64_t rate_error_ppm);  // from its next start on, instead of drawing
   void move_address(NodeIndex node, std::vector<Address> seeds = {});  // of a dead node, for its next start
   void change_ttl(NodeIndex node, Duration lease_ttl);                 // of a dead node, for its next start

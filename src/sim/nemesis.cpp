@@ -63,6 +63,7 @@ Profile draw_profile(Rng& rng, Duration lease_ttl) {
   profile.uneven_ttl = rng.chance(profile.traps.crash_at_writes ? 400'000 : 100'000);
   if (rng.chance(600'000)) profile.strikes_at_seal_ppm = static_cast<std::uint32_t>(rng.below(80 * percent));
   profile.outsiders = rng.chance(200'000);
+  if (rng.chance(600'000)) profile.traps.stand_in_ppm = rng.chance(500'000) ? 100 * percent : 50 * percent;
   return profile;
 }
 
@@ -129,6 +130,7 @@ void Nemesis::strike() {
   std::vector<void (Nemesis::*)()> faults{&Nemesis::disturb};
   if (profile_.crashes)
     faults.insert(faults.end(), {&Nemesis::crash_one, &Nemesis::crash_one, &Nemesis::crash_many});
+  if (profile_.crashes && profile_.traps.stand_in_ppm > 0) faults.push_back(&Nemesis::kill_some);
   if (profile_.cuts)
     faults.insert(faults.end(), {&Nemesis::cut_some, &Nemesis::cut_some, &Nemesis::clog_some});
   if (profile_.changes)
@@ -266,6 +268,19 @@ void Nemesis::crash_many() {
                                   cluster_->crash(index);
                                   bring_back(index, length(300));
                                 });
+  }
+}
+
+// Any processes at one moment. Their keepers vote, until the servers are back or the power fails, too.
+void Nemesis::kill_some() {
+  const auto share_ppm = static_cast<std::uint32_t>(rng_.below(100 * percent));
+  for (NodeIndex index = 0; index < cluster_->size(); ++index) {
+    auto& node = cluster_->node(index);
+    if (!node.alive() || !rng_.chance(share_ppm)) continue;
+    node.traps().notice_ppm = node.traps().stand_in_ppm = 100 * percent;
+    cluster_->crash(index);
+    bring_back(index, length(rng_.chance(300'000) ? 20 : 600));
+    if (rng_.chance(200'000)) cluster_->scheduler().after(length(200), [&node] { node.end_stand_in(); });
   }
 }
 

@@ -46,6 +46,7 @@ class Nemesis {
   void crash_one();
   void shut_down(NodeIndex node);
   void crash_many();
+  void kill_some();
   void return_with_less();
   void cut_some();
   void pause_one();

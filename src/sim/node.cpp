@@ -36,6 +36,7 @@ Node::Node(const NodeConfig& config, const Surroundings& surroundings, Rng rng)
 
 bool Node::start(const StartOptions& options) {
   const WorldTime now = around_.scheduler->now();
+  end_stand_in();
   ++life_;
   // The machine may have been booted again: a clock reading of an earlier life means nothing.
   clock_ = NodeClock(now, Instant{} + seconds(1 + static_cast<std::int64_t>(rng_.below(1'000'000))),
@@ -81,17 +82,9 @@ void Node::crash() {
   if (!alive()) return;
   trace("dies");
   at_death_ = engine_->image();
-  around_.network->unbind(config_.bus);
   around_.oracle->on_crash(around_.scheduler->now(), config_.index);
-  node_lane_.kill();
   main_lane_.kill();
-  const auto torn = disk_.torn_tails();
-  disk_.crash();
-  doomed_ = mute_ = false;
-  sealed_.clear();
-  installed_.clear();
-  around_.oracle->coverage.torn_tails += disk_.torn_tails() - torn;
-  provider_.reset();
+  end_node_thread();
   core_.reset();
   engine_.reset();
   own_.clear();
@@ -108,6 +101,52 @@ void Node::crash() {
     const Duration most = late ? config_.lease_ttl * 8 : milliseconds(5);
     say_last_words(Duration{static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(most.ns)))});
   }
+  if (traps_.stand_in_ppm == 0 || !rng_.chance(traps_.stand_in_ppm)) return;
+  stand_in(Duration{
+      static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>((config_.lease_ttl / 8).ns)))});
+}
+
+void Node::end_node_thread() {
+  around_.network->unbind(config_.bus);
+  around_.oracle->on_seats_gone(config_.index);
+  node_lane_.kill();
+  const auto torn = disk_.torn_tails();
+  disk_.crash();
+  doomed_ = mute_ = false;
+  sealed_.clear();
+  installed_.clear();
+  around_.oracle->coverage.torn_tails += disk_.torn_tails() - torn;
+  provider_.reset();
+}
+
+void Node::stand_in(Duration after) {
+  around_.scheduler->after(after, [this, life = life_] {
+    if (provider_ == nullptr && life == life_ && !last_words_.empty()) begin_stand_in();
+  });
+}
+
+// On the same machine, and so by the same clock.
+void Node::begin_stand_in() {
+  ++life_;
+  last_reading_ = clock_now();
+  around_.oracle->on_stand_in(around_.scheduler->now(), config_.index, disk_.contents());
+  std::string error;
+  provider_ = provider::Provider::stand_in(provider_settings(config_), disk_.contents(),
+                                           last_words_.front().bytes, last_reading_, rng_.next(), error);
+  trace(provider_ ? "its keeper stands in" : "its keeper cannot stand in: " + error);
+  if (!provider_) return;
+  around_.network->bind(config_.bus, config_.index);
+  node_timer_ = WorldTime::never();
+  drain_provider(last_reading_);
+  arm_node_timer();
+}
+
+void Node::end_stand_in() {
+  if (alive()) return;
+  last_words_.clear();
+  if (!stands_in()) return;
+  trace("its stand-in ends");
+  end_node_thread();
 }
 
 void Node::say_last_words(Duration after) {
@@ -119,7 +158,7 @@ void Node::say_last_words(Duration after) {
 }
 
 void Node::on_parcel(const Parcel& parcel) {
-  if (!alive()) return;
+  if (provider_ == nullptr) return;
   node_lane_.post({}, [this, parcel] {
     on_node_thread([&](Instant now) {
       if (parcel.stream) {
@@ -132,7 +171,7 @@ void Node::on_parcel(const Parcel& parcel) {
 }
 
 void Node::on_stream_failed(std::uint64_t sender_life, const Address& to) {
-  if (!alive() || sender_life != life_) return;
+  if (provider_ == nullptr || sender_life != life_) return;
   node_lane_.post({},
                   [this, to] { on_node_thread([&](Instant now) { provider_->on_stream_failed(now, to); }); });
 }
@@ -161,7 +200,7 @@ WorldTime Node::timer_rings(Instant deadline) const {
 
 void Node::on_node_thread(const std::function<void(Instant)>& work) {
   const Instant now = clock_now();
-  around_.oracle->on_turn(around_.scheduler->now(), config_.index, now);
+  if (alive()) around_.oracle->on_turn(around_.scheduler->now(), config_.index, now);
   if (now - last_reading_ > config_.lease_ttl / 4) provider_->on_clock_gap(now);
   last_reading_ = now;
   work(now);
@@ -181,6 +220,7 @@ void Node::drain_provider(Instant now) {
     write_to_disk(write);
   }
   if (mute_) output.transmits.clear();
+  if (stands_in() && !std::exchange(output.events, {}).empty()) die_soon({});  // nobody needs it
   bool acknowledged = false;
   for (auto& event : output.events) {
     oracle.mix(event.index() * 1'000 + config_.index);
@@ -215,7 +255,7 @@ void Node::drain_provider(Instant now) {
     }
   }
   auto statuses = provider_->seat_statuses();
-  tell_seals(statuses);
+  if (alive()) tell_seals(statuses);
   oracle.on_seats(world, config_.index, id_, life_, clock(), std::move(statuses));
   spring_traps(acknowledged || (sent && rng_.chance(100'000)));
 }
@@ -279,7 +319,7 @@ bool Node::leads(const ShardId& shard) const {
 void Node::die_soon(Duration delay) {
   doomed_ = true;
   around_.scheduler->after(delay, [this, life = life_] {
-    if (alive() && life == life_) around_.crash(config_.index);
+    if (life == life_) alive() ? around_.crash(config_.index) : end_stand_in();
   });
 }
 
@@ -295,7 +335,7 @@ void Node::arm_node_timer() {
   if (when >= node_timer_) return;
   node_timer_ = when;
   around_.scheduler->at(when, [this, life = life_, when] {
-    if (!alive() || life != life_ || node_timer_ != when) return;
+    if (provider_ == nullptr || life != life_ || node_timer_ != when) return;
     node_timer_ = WorldTime::never();
     node_lane_.post({}, [this] {
       on_node_thread([&](Instant now) {

@@ -51,6 +51,7 @@ struct Traps {                               // faults that wait for their momen
       0;                             // the process dies within a millisecond after it acknowledged a write
   bool crash_at_writes = false;      // and at every stage of a write to its disk (persistence_points.hpp)
   std::uint32_t notice_ppm = 0;      // the others are told of its death, at once or far too late
+  std::uint32_t stand_in_ppm = 0;    // and then its keeper votes in its place
   std::uint32_t slow_write_ppm = 0;  // the main thread is busy with a client's write for a while
   Duration slow_write_max = seconds(1);
   Duration queue_latency_max = microseconds(50);
@@ -94,8 +95,12 @@ class Node {
   void save_all();  // as a server that is about to end
   // By who outlives the process: what it has left to say is sent to everybody it is meant for.
   void say_last_words(Duration after);
+  // And then it votes from the node's file, until nobody needs that or the node starts again.
+  void stand_in(Duration after);
+  void end_stand_in();  // also one that is yet to begin
+  bool stands_in() const { return provider_ != nullptr && !alive(); }
   bool doomed() const { return doomed_; }  // a trap has sprung: it dies once the moment has come
-  bool alive() const { return provider_ != nullptr; }
+  bool alive() const { return engine_ != nullptr; }
   std::uint64_t life() const { return life_; }
 
   // ---- from the world
@@ -140,6 +145,8 @@ class Node {
 
  private:
   void start_core();
+  void begin_stand_in();
+  void end_node_thread();
   void on_node_thread(const std::function<void(Instant)>& work);
   void drain_provider(Instant now);
   void arm_node_timer();

@@ -119,11 +119,21 @@ void Oracle::on_crash(WorldTime, NodeIndex node) {
   checkers_->restarted_primaries.on_crash(node, cores_);
   checkers_->confirmed_writes.on_gone(cores_[node].id);
   cores_[node].alive = false;
-  checkers_->leader_leases.on_crash(node);
   checkers_->slot_overlap.on_crash(node);
   checkers_->planned_handovers.on_crash(node);
   checkers_->one_primary.on_crash(node);
   answers.on_crash(node);
+}
+
+void Oracle::on_stand_in(WorldTime now, NodeIndex node, std::string_view file) {
+  ++coverage.stand_ins;
+  checkers_->bounded.on_start(node, file.size());
+  checkers_->seat_files.on_restart(now, node, file);
+}
+
+void Oracle::on_seats_gone(NodeIndex node) {
+  checkers_->leader_leases.on_crash(node);
+  checkers_->silence.on_gone(node);
 }
 
 void Oracle::on_turn(WorldTime now, NodeIndex node, Instant reading) {
@@ -152,6 +162,8 @@ void Oracle::on_seats(WorldTime now, NodeIndex node, const NodeId& id, std::uint
     leads_until_[{node, shard}] = seat.status.leading ? seat.deadline : WorldTime{};
     checkers_->leader_leases.on_seat(now, seat);
     checkers_->witnesses.on_seat(now, seat);
+    checkers_->silence.on_ballot(node, shard,
+                                 seat.status.leading ? seat.status.promised : shard_log::Ballot{});
     if (seat.status.leading) checkers_->silence.on_leading(now, node, shard);
     if (!seat.status.ended) checkers_->voter_memory.on_held(now, node, shard, seat.status.uuid);
     if (!seat.status.ended) checkers_->durable_commits.on_claim(now, node, shard, seat.status.committed);

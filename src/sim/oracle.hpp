@@ -50,6 +50,8 @@ class Oracle {
   void on_seats(WorldTime now, NodeIndex node, const NodeId& id, std::uint64_t life, const NodeClock& clock,
                 std::vector<shard_log::Status> statuses);
   void on_crash(WorldTime now, NodeIndex node);
+  void on_stand_in(WorldTime now, NodeIndex node, std::string_view file);
+  void on_seats_gone(NodeIndex node);  // with the node's process, or its stand-in
 
   // ---- told by the main thread
   // The event, as it left the provider, reaches Core.

@@ -48,6 +48,8 @@ class Cluster:
     def kill(self, servers=None):
         """kill -9 of everybody, or of these, at one moment, as by a power loss: nobody hears how the others end."""
         running = [server for server in servers or self if server.alive()]
+        for server in running:
+            server.kill_keeper()
         for number in (signal.SIGSTOP, signal.SIGKILL):
             for server in running:
                 server.signal(number)
@@ -56,6 +58,7 @@ class Cluster:
 
     def end(self):
         for server in self.servers:
+            server.kill_keeper()
             if server.alive():
                 server.signal(signal.SIGKILL)
         for server in self.servers:

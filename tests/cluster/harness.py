@@ -12,7 +12,6 @@ Environment:
 What tests import comes from here; it lives in expect, processes, servers, clusters, resp and writer.
 """
 import re
-import signal
 import sys
 import threading
 import time
@@ -46,9 +45,7 @@ def check_sanitizers():
 
 def end_servers():
     for server in [s for s in servers_of_this_test if not s.shared]:
-        if server.alive():
-            server.signal(signal.SIGKILL)
-            server.wait_exit()
+        server.lose()
         servers_of_this_test.remove(server)
 
 

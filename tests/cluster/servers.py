@@ -1,5 +1,8 @@
 """One real valkey-server: its configuration, its life, what it says; and CLUSTER NODES as values."""
+import contextlib
+import os
 import pathlib
+import re
 import signal
 import subprocess
 
@@ -143,6 +146,25 @@ class Server:
         if self.alive():
             self.signal(signal.SIGKILL)
         self.wait_exit()
+
+    def keeper(self):
+        """The process of its last start's keeper, while that runs."""
+        for process in re.findall(r"keeper: process (\d+)", self.log())[-1:]:
+            with contextlib.suppress(OSError):
+                if "(swim-keeper) Z" not in (stat := pathlib.Path(f"/proc/{process}/stat").read_text()) and "(swim-keeper)" in stat:
+                    return int(process)
+        return None
+
+    def kill_keeper(self):
+        """So that nobody tells of its death or votes in its place."""
+        with contextlib.suppress(ProcessLookupError):
+            if keeper := self.keeper():
+                os.kill(keeper, signal.SIGKILL)
+
+    def lose(self):
+        """As with its machine."""
+        self.kill_keeper()
+        self.kill()
 
     def terminate(self):
         self.signal(signal.SIGTERM)

@@ -29,7 +29,7 @@ RUNS = {
     "leases": ("leases", ["LEN=3"], {"CRASHES": 1}, "l1 l1_self l2 l3 l4 l4b l5 l7 l10 l10_d no_op fsync"),
     "releases": ("leases", ["LEN=3"], {"RELEASES": 2},
                  "l9 l9_void l9_number l9_ballot l9_memory l9_leader"),
-    "deaths": ("leases", ["LEN=3"], {"CRASHES": 2, "NOTICES": 1}, "l11 l11_grants"),
+    "deaths": ("leases", ["LEN=3"], {"CRASHES": 2, "NOTICES": 1}, "l11 l11_grants l7_grants"),
     "writes": ("leases", ["LEN=4"], {}, "l4b whole"),
     "slow": ("leases", ["LEN=3", "T=2", "SLOW_ELECTIONS"], {}, "l1 l2 l4"),
     "seals": ("seals", ["LEN=4", "EPOCHS=3"], {"CRASHES": 1},

@@ -102,7 +102,7 @@ inline elect(v, c) {
 }
 
 #define SUPPORT(v, l) \
-  DO(leads[l] && promised[v] <= promised[l] && !over[promised[l]] && silence[v] == 0 && \
+  DO(leads[l] && promised[v] <= promised[l] && !over[promised[l]] && (silence[v] == 0 || promised[v] == promised[l]) && \
          !OWES_ANOTHER(v, promised[l]) && (promised[v] < promised[l] || support[v] < T || lease_d[l] < T / 2), \
      support_leader(v, l))
 inline support_leader(v, l) {

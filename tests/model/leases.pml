@@ -15,6 +15,7 @@
    - Settled revisions are known everywhere as soon as they are somewhere: nodes may take up rights earlier than they
      could in truth. A node that has not heard of one yet is a node that waits.
    - Whoever hears of a death (L11) may do so at any time after it, or never. Nobody hears of it in most runs (NOTICES).
+   - A stand-in (L12) is a restart whose Core stays away. That its answer ends a suspicion is left to the simulator.
    Not modelled: learners, lost disks and batches; pre-votes, L6, L8, and that who keeps others waiting is not renewed
    (L4): these serve liveness, or guard clocks and queues that the model has not got.
    Bounds: BALLOTS ballots, LEN revisions, CRASHES restarts, RELEASES releases (of a member or of a ballot). In a story
@@ -342,7 +343,7 @@ inline accept(v, b) {
 }
 
 #define SUPPORT(v, l) \
-  DO(leads[l] && promised[v] <= promised[l] && silence[v] == 0 && !OWES_ANOTHER(v, promised[l]) && \
+  DO(leads[l] && promised[v] <= promised[l] && (silence[v] == 0 || promised[v] == promised[l]) && !OWES_ANOTHER(v, promised[l]) && \
     (support[v] < T || lease_d[l] < T), \
      support_leader(v, l))
 inline support_leader(v, l) {
@@ -563,8 +564,8 @@ inline crash(v) {
   length[v] = disk_length[v];
   support[v] = 0;
   led[v] = 0;
-  released[v] = 0;
   silence[v] = (RULE(l7) -> T : 0);
+  released[v] = (RULE(l7_grants) -> silence[v] : 0);
   if
   :: v != W ->
     forget_office(v);
@@ -582,6 +583,11 @@ inline crash(v) {
   fi;
   printf("%d crashes and starts again\n", v)
 }
+/* L7: the silence after a start ends with the ballot that was promised last. */
+#define END_SILENCE(v) \
+  DO(silence[v] > 0 && (over[promised[v]] || fell[promised[v]]), \
+     silence[v] = 0; \
+    printf("%d hears that ballot %d is over, and is silent no more\n", v, promised[v]))
 #define SYNC(v) \
   DO(disk_promised[v] != promised[v] || disk_accepted[v] != accepted[v] || disk_length[v] != length[v], \
      sync(v))
@@ -660,7 +666,7 @@ active proctype world() {
   LED(GRANT) DATA(TAKE) OTHERS(FAIL)
   DATA(RELEASE) OTHERS(HEAR_RELEASE) DATA(RELEASE_BALLOT) ALL(HEAR_BALLOT_RELEASE)
   ALL(HEAR_OF_FALL) OTHERS(HEAR_OF_DEATH)
-  ALL(CRASH) ALL(SYNC)
+  ALL(CRASH) ALL(END_SILENCE) ALL(SYNC)
   :: d_step { tick(); i = 0 }
   od
 }

@@ -73,6 +73,7 @@ byte installed_by[NODES];
 /* Volatile. */
 bit support[NODES];
 bit silence[NODES];
+#define SILENT_TO(v, b) (silence[v] && promised[v] != (b)) /* L7: it goes on with what it promised last */
 bit led[DATA_NODES];
 bit released[NODES];    /* L9: what released support has left */
 bit over[BALLOTS + 1];  /* released by its leader */
@@ -326,7 +327,7 @@ inline commit(b, upto) {
 
 #define SUPPORT(v, l) \
   DO(v != l && (office[l] == LEADS || office[l] == FINISHES || office[l] == INSTALLS && !RULE(s2)) && \
-         promised[v] <= promised[l] && !silence[v] && !OWES_ANOTHER(v, promised[l]) && \
+         promised[v] <= promised[l] && !SILENT_TO(v, promised[l]) && !OWES_ANOTHER(v, promised[l]) && \
          (epoch[v] == epoch[l] && VOTES_IN(conf[l], v) && office[l] != INSTALLS || \
           !RULE(s2) && epoch[v] > 0 && epoch[v] < epoch[l]) && \
          (!support[v] || !lease_d[l]), \
@@ -405,7 +406,7 @@ inline install(v, b, e, c, from, upto) {
 }
 
 #define TAKES_INSTALL(v, b) \
-  (promised[v] <= (b) && (!silence[v] && !OWES_ANOTHER(v, b) || !RULE(s3) || !RULE(s3_refusal)))
+  (promised[v] <= (b) && (!SILENT_TO(v, b) && !OWES_ANOTHER(v, b) || !RULE(s3) || !RULE(s3_refusal)))
 #define INSTALL(v, b, e) \
   DO((b) <= BALLOTS && (e) <= EPOCHS && v != OWNER(b) && ((installs[b] >> (e)) & 1) && \
          (epoch[v] < e || epoch[v] == e && !RULE(s4) && installed_by[v] != b) && TAKES_INSTALL(v, b), \

@@ -11,6 +11,7 @@ const Coverage::Fields& Coverage::fields() {
       {"member_changes", &Coverage::member_changes},
       {"crashes", &Coverage::crashes},
       {"notices", &Coverage::notices},
+      {"stand_ins", &Coverage::stand_ins},
       {"restarts", &Coverage::restarts},
       {"shutdowns", &Coverage::shutdowns},
       {"power_losses", &Coverage::power_losses},

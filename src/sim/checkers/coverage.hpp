@@ -14,7 +14,8 @@ namespace vswim::sim {
 struct Coverage {
   std::uint64_t group_ms = 0;  // time of every shard under drawn faults: forming and healing do not count
   std::uint64_t elections = 0, seals = 0, witness_changes = 0, member_changes = 0;
-  std::uint64_t notices = 0;  // deaths that others were told of
+  std::uint64_t notices = 0;    // deaths that others were told of
+  std::uint64_t stand_ins = 0;  // keepers that voted for the dead
   std::uint64_t crashes = 0, restarts = 0, shutdowns = 0, power_losses = 0, partitions = 0, pauses = 0,
                 disk_stalls = 0;
   std::uint64_t lease_losses = 0, failovers = 0, settled = 0, snapshots_shown = 0, torn_tails = 0;

@@ -1,9 +1,10 @@
-// I15: silence after a start. A seat that came back from its file promises nothing and supports nobody,
-// itself included, before the largest T it ever promised has passed since the start, in the oracle's time.
-// That is the exact bound: what it supported in its former life began before the start and cannot carry a
-// leader for longer than T of true time, whatever the clocks did (rule L2's T(1-drift) on a clock that is
-// slow by as much); the seat itself waits T(1+drift), which a fast clock makes T and nothing makes less. Fed
-// with what a starting node finds in its file, with every message it sends meanwhile, and with its seats.
+// I15: silence after a start. A seat that came back from its file may have supported the ballot that it promised
+// last. While somebody leads that ballot it promises and supports no other, itself included, before the largest T
+// it ever promised has passed since the start, in the oracle's time. And each promise of that time says that
+// leases may run until then. That is the exact bound: what it supported in its former life began before the start
+// and cannot carry a leader for longer than T of true time, whatever the clocks did (rule L2's T(1-drift) on a
+// clock that is slow by as much); the seat itself waits T(1+drift), which a fast clock makes T and nothing makes
+// less. Fed with what a starting node finds in its file, with every message it sends meanwhile, and with all seats.
 #pragma once
 
 #include <algorithm>
@@ -30,7 +31,7 @@ class Silence : public SeatFileReader {
     own = {};
     for (const auto& [shard, seat] : seats) {
       if (seat.ttl_max.ns == 0) continue;
-      own.seats[shard] = {seat.uuid, now + seat.ttl_max - rounding};
+      own.seats[shard] = {seat.uuid, seat.promised, now + seat.ttl_max - rounding};
       own.until = std::max(own.until, now + seat.ttl_max);
     }
   }
@@ -54,30 +55,44 @@ class Silence : public SeatFileReader {
   void on_message(WorldTime now, NodeIndex node, const ShardId& shard, const shard_log::Message& message) {
     const auto owed = owed_by(now, node, shard);
     if (!owed) return;
-    const auto speaks = [&](bool as_voter, const VoterUuid& uuid, const char* what) {
-      if (as_voter && uuid == owed->uuid) broken(now, node, shard, *owed, what);
+    const auto speaks = [&](bool as_voter, const auto& said, const char* what) {
+      const bool another = said.ballot != owed->ballot && is_led(shard, owed->ballot);
+      if (as_voter && said.voter == owed->uuid && another) broken(now, node, shard, *owed, what);
     };
     std::visit(
         Overloaded{
-            [&](const shard_log::Appended& said) { speaks(said.supports, said.voter, "supports a leader"); },
-            [&](const shard_log::PreVoted& said) { speaks(said.granted, said.voter, "grants a pre-vote"); },
-            [&](const shard_log::Promised& said) { speaks(true, said.voter, "promises"); },
-            [&](const shard_log::Installed& said) {
-              speaks(said.supports, said.voter, "supports an installer");
+            [&](const shard_log::Appended& said) { speaks(said.supports, said, "supports a leader"); },
+            [&](const shard_log::PreVoted& said) { speaks(said.granted, said, "grants a pre-vote"); },
+            [&](const shard_log::Promised& said) {
+              speaks(true, said, "promises");
+              if (said.voter == owed->uuid && now + said.released < owed->until)
+                broken(now, node, shard, *owed, "promises, and tells of no leases");
             },
-            [&](const shard_log::Prepare&) { broken(now, node, shard, *owed, "promises itself"); },
+            [&](const shard_log::Installed& said) { speaks(said.supports, said, "supports an installer"); },
+            [&](const shard_log::Prepare&) {
+              if (is_led(shard, owed->ballot)) broken(now, node, shard, *owed, "promises itself");
+            },
             [](const auto&) {},
         },
         message);
   }
   void on_leading(WorldTime now, NodeIndex node, const ShardId& shard) {
-    if (const auto owed = owed_by(now, node, shard)) broken(now, node, shard, *owed, "leads");
+    const auto owed = owed_by(now, node, shard);
+    if (owed && is_led(shard, owed->ballot)) broken(now, node, shard, *owed, "leads");
+  }
+  // That this node leads; round 0: none.
+  void on_ballot(NodeIndex node, const ShardId& shard, const shard_log::Ballot& ballot) {
+    led_[shard][node] = ballot;
+  }
+  void on_gone(NodeIndex node) {
+    for (auto& [shard, ballots] : led_) ballots.erase(node);
   }
 
  private:
   static constexpr Duration rounding = microseconds(1);
   struct Owed {
     VoterUuid uuid;
+    shard_log::Ballot ballot;
     WorldTime until;
   };
   struct NodeSilence {
@@ -90,6 +105,10 @@ class Silence : public SeatFileReader {
     if (found == silent_[node].seats.end() || now >= found->second.until) return std::nullopt;
     return found->second;
   }
+  bool is_led(const ShardId& shard, const shard_log::Ballot& ballot) {
+    return ballot.round != 0 &&
+           std::ranges::any_of(led_[shard], [&](const auto& led) { return led.second == ballot; });
+  }
   void broken(WorldTime now, NodeIndex node, const ShardId& shard, const Owed& owed, const char* what) {
     violations_->add("I15", node_name(node), now,
                      std::string(what) + " in shard " + short_id(shard) + ", silent for " +
@@ -98,6 +117,7 @@ class Silence : public SeatFileReader {
 
   Violations* violations_;
   std::vector<NodeSilence> silent_;
+  std::map<ShardId, std::map<NodeIndex, shard_log::Ballot>> led_;
 };
 
 }  // namespace vswim::sim

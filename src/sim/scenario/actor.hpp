@@ -60,6 +60,7 @@ class Actor {
 
   // actor_faults.cpp
   void crash(const Words& words);
+  void dismiss(const Words& words);
   void end_orderly(const Words& words);
   void restart(const Words& words);
   void move(const Words& words);

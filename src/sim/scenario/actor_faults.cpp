@@ -51,12 +51,18 @@ void Actor::crash(const Words& words) {
   }
   auto who = from(words, 1);
   const bool losing = takes_ending(who, {"losing", "what", "waits"});
-  const bool told = takes_ending(who, {"with", "last", "words"});
+  const bool stand_ins = takes_ending(who, {"with", "stand-ins"});
+  const bool told = stand_ins || takes_ending(who, {"with", "last", "words"});
   for (const auto index : nodes_of(who)) {
     if (losing) cluster_.node(index).disk().lose_waiting();
     cluster_.crash(index);
     if (told) cluster_.node(index).say_last_words(milliseconds(1));
+    if (stand_ins) cluster_.node(index).stand_in(milliseconds(40));
   }
+}
+
+void Actor::dismiss(const Words& words) {
+  for (const auto index : nodes_of(from(words, 1))) cluster_.node(index).end_stand_in();
 }
 
 void Actor::end_orderly(const Words& words) {

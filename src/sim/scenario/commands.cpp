@@ -15,11 +15,12 @@ std::span<const Actor::Verb> Actor::verbs() {
       {{"never <condition>", "it is not"}, &Actor::never},
       {{"relax", "ends every always and never"}, &Actor::relax},
 
-      {{"crash <node>... [losing what waits | with last words]",
+      {{"crash <node>... [losing what waits | with last words | with stand-ins]",
         "kill -9 (\"all\": everybody). What was not synced may be lost, or surely is; with last words the "
         "others "
-        "hear of the death a millisecond later"},
+        "hear of the death a millisecond later; with stand-ins the keepers also vote, 40 ms later"},
        &Actor::crash},
+      {{"dismiss <node>...", "their stand-ins end"}, &Actor::dismiss},
       {{"crash <node> before|after <record> [of <shard>]",
         "dies at its next write of State, Promise, Ttl, Accept, Moved, or an Accept with a Seal or without "
         "(Plain): before it is durable, or when it is and nobody has heard of it"},

@@ -81,7 +81,7 @@ TEST_CASE("a keeper says the newest words of a killed process, and ends") {
   const Listener peer;
   prctl(PR_SET_CHILD_SUBREAPER, 1);  // orphans are this process' children
   Server server([&](Keeper& keeper) {
-    for (const char* text : {"first", "second", "third"}) keeper.leave({{peer.address(), {}, text}});
+    for (const char* text : {"first", "second", "third"}) keeper.leave({{peer.address(), {}, text}}, {});
   });
   server.end(SIGKILL);
   CHECK(peer.next() == "third");
@@ -93,7 +93,8 @@ TEST_CASE("a keeper says what fits, from the address it was given") {
   Server server([&](Keeper& keeper) {
     const auto local = Address::v4(127, 0, 0, 1, 0);
     keeper.leave({{peer.address(), local, std::string(Keeper::word_bytes_max + 1, 'x')},
-                  {peer.address(), local, std::string(Keeper::word_bytes_max, 'y')}});
+                  {peer.address(), local, std::string(Keeper::word_bytes_max, 'y')}},
+                 {});
   });
   server.end(SIGKILL);
   CHECK(peer.next() == std::string(Keeper::word_bytes_max, 'y'));
@@ -102,7 +103,7 @@ TEST_CASE("a keeper says what fits, from the address it was given") {
 TEST_CASE("a keeper is silent while its process lives, whatever happens to that one") {
   const Listener peer;
   Server server([&](Keeper& keeper) {
-    keeper.leave({{peer.address(), {}, "died"}});
+    keeper.leave({{peer.address(), {}, "died"}}, {});
     for (int i = 0; i < 50; ++i) {
       const int child = fork();
       if (child == 0 && i % 2 == 0) execl("/bin/true", "true", nullptr);
@@ -124,7 +125,7 @@ TEST_CASE("a keeper is silent while its process lives, whatever happens to that 
 TEST_CASE("a keeper waits for the node's thread as well") {
   const Listener peer;
   Server server([&](Keeper& keeper) {
-    keeper.leave({{peer.address(), {}, "both"}});
+    keeper.leave({{peer.address(), {}, "both"}}, {});
     std::thread([&] { keeper.hold(); }).join();  // has ended; the main thread has not
   });
   CHECK_FALSE(peer.hears(50));
@@ -135,7 +136,7 @@ TEST_CASE("a keeper waits for the node's thread as well") {
 TEST_CASE("a keeper whom the kernel does not tell looks for itself") {
   const Listener peer;
   Server server([&](Keeper& keeper) {
-    keeper.leave({{peer.address(), {}, "gone"}});
+    keeper.leave({{peer.address(), {}, "gone"}}, {});
     // What a crash may do to the list that the kernel goes through.
     REQUIRE(syscall(SYS_set_robust_list, nullptr, sizeof(robust_list_head)) == 0);
   });
@@ -172,7 +173,7 @@ TEST_CASE("a process of somebody else, of which one may not ask, has not ended")
 TEST_CASE("a keeper that is not wanted says so and takes no words") {
   Keeper keeper;
   keeper.hold();
-  keeper.leave({{Address::v4(127, 0, 0, 1, 9), {}, "x"}});
+  keeper.leave({{Address::v4(127, 0, 0, 1, 9), {}, "x"}}, {});
   CHECK(keeper.status() == "no: swim.keeper is no");
   CHECK(keeper.process() == 0);
 }

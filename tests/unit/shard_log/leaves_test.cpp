@@ -181,9 +181,21 @@ TEST_CASE("a voter that supports a ballot promises no other one until T(1+drift)
   Promise restarted(10'000);
   restarted.restore(ballot(3), seconds(2));
   restarted.start_silence(at(0));
-  CHECK(restarted.silent(at(2'019)));
-  CHECK(restarted.wait(at(0), ballot(3)) == milliseconds(2'020));
-  CHECK_FALSE(restarted.silent(at(2'020)));
+  CHECK(restarted.silent(at(2'019), ballot(4)));
+  CHECK(restarted.wait(at(0), ballot(4)) == milliseconds(2'020));
+  CHECK_FALSE(restarted.silent(at(2'020), ballot(4)));
+}
+
+TEST_CASE("a voter that starts goes on with its last ballot, and is free when that one is over (L7)") {
+  Promise restarted(10'000);
+  restarted.restore(ballot(3), seconds(2));
+  restarted.start_silence(at(0));
+  CHECK(restarted.wait(at(0), ballot(3)) == Duration{});
+  restarted.release(ballot(2));
+  CHECK(restarted.wait(at(20), ballot(4)) == seconds(2));
+  restarted.release(ballot(3));
+  CHECK(restarted.wait(at(20), ballot(4)) == Duration{});
+  CHECK(restarted.released_for(at(20)) == seconds(2));
 }
 
 TEST_CASE("a released support is over but told of as long as it would have run (L9)") {

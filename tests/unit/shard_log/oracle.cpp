@@ -153,15 +153,19 @@ void Oracle::status(const NodeId& node, std::uint64_t life, const Status& status
   if (running > 1 && lease_runs) fail("I11: the leader leases of two nodes overlap");
 }
 
-void Oracle::said(const NodeId& node, const Message& message, bool silent) {
-  if (!silent) return;
-  const bool broke =
-      std::visit(Overloaded{[](const Appended& appended) { return appended.supports; },
-                            [](const PreVoted& vote) { return vote.granted; },
-                            [](const Promised&) { return true; }, [](const Prepare&) { return true; },
-                            [](const Installed& installed) { return installed.supports; },
-                            [](const auto&) { return false; }},
-                 message);
+void Oracle::said(const NodeId& node, const Message& message, bool silent, const Ballot& resumed) {
+  if (const auto* release = std::get_if<ReleaseBallot>(&message)) released_.insert(release->ballot);
+  if (const auto* release = std::get_if<StandNow>(&message)) released_.insert(release->ballot);
+  if (!silent || released_.contains(resumed)) return;
+  const bool broke = std::visit(
+      Overloaded{
+          [&](const Appended& appended) { return appended.supports && appended.ballot != resumed; },
+          [](const PreVoted& vote) { return vote.granted; },
+          [&](const Promised& promised) { return promised.ballot != resumed; },
+          [](const Prepare&) { return true; },
+          [&](const Installed& installed) { return installed.supports && installed.ballot != resumed; },
+          [](const auto&) { return false; }},
+      message);
   if (broke) fail("I15: " + name(node) + " spoke in its silence");
 }
 

@@ -27,7 +27,9 @@ class Oracle {
   void status(const NodeId& node, std::uint64_t life, const Status& status,
               bool lease_runs);  // I2, I4-I7, I11-I13
   void lease_runs(const NodeId& node, bool runs) { lease_runs_[node] = runs; }
-  void said(const NodeId& node, const Message& message, bool silent);  // I15
+  void fell(const Ballot& ballot) { released_.insert(ballot); }
+  // I15; `resumed`: what it had promised when it started
+  void said(const NodeId& node, const Message& message, bool silent, const Ballot& resumed);
   void updated(const NodeId& node, std::uint64_t life, const Updated& update);
   void core_restarted(const NodeId& node) { notified_.erase(node); }
   void proposed(const NodeId& node, std::uint64_t life, ProposalSequence sequence, const Batch& batch);
@@ -36,6 +38,7 @@ class Oracle {
   std::optional<std::string> value(const std::string& key) const;
 
  private:
+  std::set<Ballot> released_;
   struct Committed {
     Entry entry;
     Ballot by;  // of the leader that committed it, as first seen

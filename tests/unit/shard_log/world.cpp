@@ -169,6 +169,7 @@ void World::hear(std::size_t index, const Death& death) {
   auto& node = nodes_[index];
   if (!node.up || !node.seat) return;
   tell(index, "hears of the death of n" + std::to_string(index_of(death.node)));
+  oracle_.fell(death.ballot);
   node.seat->on_death(local(node), death);
   drain(index);
 }
@@ -216,6 +217,7 @@ void World::restart(std::size_t index) {
   oracle_.core_restarted(node.id);
   node.seat = ShardLog::recover(settings, seat_of(node), node.disk, local(node), Rng(rng_.next()));
   if (!node.seat) return oracle_.fail("a seat cannot read its own records");
+  node.resumed = node.seat->status().promised;
   const auto configuration_there = node.seat->status().configuration;
   const auto* voter = find_voter(configuration_there, node.id);
   if (voter != nullptr && voter->role == Role::witness) {
@@ -344,7 +346,7 @@ void World::write(std::size_t index, const Output& output) {
 void World::transmit(std::size_t from, const Send& send) {
   ++sent;
   const auto to = index_of(send.to);
-  oracle_.said(nodes_[from].id, send.message, node_silent(nodes_[from]));
+  oracle_.said(nodes_[from].id, send.message, node_silent(nodes_[from]), nodes_[from].resumed);
   if (cut_[from][to] || rng_.chance(faults.drop_ppm)) return;
   const auto copies = rng_.chance(faults.duplicate_ppm) ? 2 : 1;
   for (int copy = 0; copy < copies; ++copy) {

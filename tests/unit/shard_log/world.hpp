@@ -67,6 +67,7 @@ struct Node {
   Instant disk_free{};
   Instant core_free{};
   Instant silent_until = Instant::long_ago();  // rule L7, from what is on the disk
+  Ballot resumed;
   ProposalSequence last_proposal;
   std::uint64_t timer_token = 0;
   Instant timer_at = Instant::never();

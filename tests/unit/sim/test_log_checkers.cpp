@@ -242,13 +242,19 @@ TEST_CASE("I14 goes red when a node whose disk lost what it had confirmed is the
 TEST_CASE(
     "I15 goes red when a seat supports, promises or leads before the largest T it promised has passed") {
   World world;
+  const auto former = world.ballot(1, 2);
+  world.write(0, world.record(PromiseRecord{former}));
   world.files.on_restart(world.now, 0, world.kept[0]);
+  world.silence.on_ballot(2, world.shard, former);
   const shard_log::Appended silent{{1}, world.ballot(2, 1), world.uuids[0], {}, false, 0, 0};
   auto supporting = silent;
   supporting.supports = true;
   const shard_log::Prepare prepare{{1}, world.ballot(3, 0), {}, 0, 0, {}};
   const auto almost = world.now + milliseconds(999);
   world.silence.on_message(almost, 0, world.shard, silent);
+  auto as_before = supporting;
+  as_before.ballot = former;
+  world.silence.on_message(almost, 0, world.shard, as_before);
   world.silence.on_message(almost, 1, world.shard, supporting);  // that node has not restarted
   world.silence.on_message(world.now + seconds(1), 0, world.shard, supporting);
   world.silence.on_leading(world.now + seconds(1), 0, world.shard);
@@ -256,6 +262,14 @@ TEST_CASE(
   SECTION("supports") { world.silence.on_message(almost, 0, world.shard, supporting); }
   SECTION("asks for itself") { world.silence.on_message(almost, 0, world.shard, prepare); }
   SECTION("leads") { world.silence.on_leading(almost, 0, world.shard); }
+  SECTION("tells of no leases when the former leader is gone") {
+    world.silence.on_gone(2);
+    shard_log::Promised promised{{1}, world.ballot(2, 1), world.uuids[0], {}, 0, 0, {}, {}, milliseconds(1)};
+    world.silence.on_message(almost, 0, world.shard, promised);
+    CHECK(world.violations.empty());
+    promised.released = {};
+    world.silence.on_message(almost, 0, world.shard, promised);
+  }
   CHECK(world.red("I15"));
 }
 
