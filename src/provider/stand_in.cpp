@@ -1,5 +1,6 @@
 // This node's votes after its death (rule L12): its seats go on from the state file, and nothing else does. Every packet
-// repeats the last words, so that nobody takes the node for alive; a version that knows no stand-ins hears only those.
+// repeats the last words, so that nobody takes the node for alive. A version that knows last words and no stand-ins
+// hears only those; one that knows neither has a voter that answers no probe.
 #include <algorithm>
 
 #include "provider/state.hpp"

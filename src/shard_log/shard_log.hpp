@@ -146,7 +146,7 @@ class ShardLog {
   static ShardLog bootstrap(const Settings& settings, const Seat& seat, Instant now, Rng rng);
   // An empty seat that waits for an Install (new data member, witness): holds nothing, votes for nothing.
   static ShardLog vacant(const Settings& settings, const Seat& seat, Instant now, Rng rng);
-  // From this seat's records in file order. Silent for the largest T it ever promised (rule L7).
+  // From this seat's records in file order. Bound for the largest T it ever promised (rule L7).
   static std::optional<ShardLog> recover(const Settings& settings, const Seat& seat,
                                          std::span<const Record> records, Instant now, Rng rng);
   ~ShardLog();
