@@ -38,6 +38,7 @@ bool write_whole(int fd, std::string_view bytes, std::size_t offset) {
 }
 
 constexpr auto last_files = std::chrono::seconds(2);         // of a dead process, to be closed
+constexpr auto last_lock = std::chrono::milliseconds(200);   // a stand-in comes after those who close it
 constexpr auto other_files = std::chrono::milliseconds(10);  // closed right behind the lock
 
 // Empty when locked; else why not, with the holder's process id where the kernel tells it. A process that has
@@ -47,7 +48,7 @@ std::string take_lock(int fd, const std::string& path, StateFile::Opener opener)
   struct flock lock {};
   lock.l_type = F_WRLCK;
   lock.l_whence = SEEK_SET;
-  const auto limit = std::chrono::steady_clock::now() + last_files;
+  const auto limit = std::chrono::steady_clock::now() + (server ? last_files : last_lock);
   for (bool waited = false;; waited = true) {
     if (::fcntl(fd, server ? F_SETLK : F_OFD_SETLK, &lock) == 0) {
       if (waited) std::this_thread::sleep_for(other_files);
@@ -59,6 +60,7 @@ std::string take_lock(int fd, const std::string& path, StateFile::Opener opener)
     const bool told = ::fcntl(fd, F_GETLK, &other) == 0 && other.l_type != F_UNLCK && other.l_pid > 0;
     const bool lives = server && told && !has_ended(other.l_pid);
     if (lives || std::chrono::steady_clock::now() > limit) {
+      if (!server) return "a server has " + path + " again";
       return path + " is held by " + (told ? "process " + std::to_string(other.l_pid) : "another process") +
              ": two servers must not share a state file; stop that server or give this one another dir or "
              "cluster-config-file";
