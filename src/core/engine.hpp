@@ -41,6 +41,7 @@ struct FeedReplicas {};  // send something that changes nothing: who has it is b
 struct KnowHistory {     // data of this replication history is that shard's: to be known after a restart
   std::string history;
   ShardId shard;
+  std::uint64_t reign = 0;  // the revision of `primaryship` under which this node last had the newest data
   friend bool operator==(const KnowHistory&, const KnowHistory&) = default;
 };
 struct ListKeys {
@@ -105,9 +106,12 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   std::uint64_t down_since_ms = 0;  // replica: how long the link has been down
   std::uint64_t keys = 0;           // keys in the data set
   // What this process loaded when it started: up to where, of a history that KnowHistory told (0: nothing, or
-  // nobody knows how old it is, as of an append-only file), and whose data it is, if that is known.
+  // nobody knows how old it is), and whose data it is, if that is known.
   std::uint64_t loaded_offset = 0;
   std::optional<ShardId> loaded_of;
+  // Of an append-only file, else 0: as KnowHistory told. The server takes up neither the history of such a file nor its
+  // offset: `offset` begins anew, and so does that of the shard when this node becomes its primary.
+  std::uint64_t loaded_reign = 0;
   std::uint32_t replicas = 0;  // primary: connected replicas that have its data and get what is new
   std::string link;            // replica, while it is up: this node's end of it, "ip:port"
   std::string

@@ -57,6 +57,7 @@ bool take_field(NodeInfo& info, std::string_view name, std::string_view value) {
   if (name == "cport") return port(info.client_port);
   if (name == "ctls") return port(info.client_tls_port);
   if (name == "sentinel") return port(info.sentinel_port);
+  if (name == "reign") info.loaded_reign = parse_number(value, epoch_max).value_or(0);
   if (name == "brings") info.brings_keys = value == "keys";
   for (const auto& mark : marks) {
     if (name == mark.name) info.*mark.field = value == mark.value;
@@ -145,6 +146,7 @@ std::string node_info_text(const NodeInfo& info) {
   if (info.client_port != 0) text += " cport=" + std::to_string(info.client_port);
   if (info.client_tls_port != 0) text += " ctls=" + std::to_string(info.client_tls_port);
   if (info.sentinel_port != 0) add("sentinel", std::to_string(info.sentinel_port));
+  if (info.loaded_reign != 0) add("reign", std::to_string(info.loaded_reign));
   if (info.brings_keys) add("brings", *info.brings_keys ? "keys" : "nothing");
   for (const auto& mark : marks) {
     if (info.*mark.field) add(mark.name, mark.value);

@@ -44,6 +44,15 @@ void has_newest(Machine& m) {
   m.engine.data_of = m.view.own_shard();
 }
 
+// The link to a primary may still be up when the log names the next one.
+std::uint64_t reign_of_data(const Machine& m) {
+  const auto& named = m.log.primaryship();
+  const auto* followed = std::get_if<Follow>(&m.engine.last_role);
+  if (named && (named->node == m.view.self() || (followed != nullptr && followed->primary == named->node)))
+    return named->revision.minor;
+  return m.engine.told ? m.engine.told->reign : 0;
+}
+
 // Whose data the engine has just reported, and how new.
 void weigh_data(Machine& m) {
   auto& e = m.engine;
@@ -53,7 +62,7 @@ void weigh_data(Machine& m) {
   if (in_sync) has_newest(m);
   if (e.report.is_replica && e.report.sync_in_progress) e.of_shard = false;
   const bool serves = m.primary_here && !e.report.is_replica;
-  const KnowHistory known{e.report.history, m.view.own_shard()};
+  const KnowHistory known{e.report.history, m.view.own_shard(), reign_of_data(m)};
   if ((!serves && !in_sync) || known.history.empty() || e.told == known) return;
   e.told = known;
   m.act(KnowHistory{known});

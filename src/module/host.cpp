@@ -133,6 +133,9 @@ bool Host::start_node(std::string& error) {
   if (!node_) return false;
   engine_.remember_histories(std::filesystem::path(settings.directory) /
                              (settings.state_file + ".histories"));
+  engine_.aof_marks.open(std::filesystem::path(settings.directory) / (settings.state_file + ".marks"),
+                         std::string(settings_.server().text("appenddirname")),
+                         std::string(settings_.server().text("appendfilename")));
   security_.apply_keyring();
   core_.introduce(node_->node_id(), node_->shard_id());
   orderly_end_.open(std::filesystem::path(settings.directory) / (settings.state_file + ".end"));
@@ -181,6 +184,7 @@ void Host::turn() {
 void Host::after_beat() {
   const Instant now = runtime::instant_now();
   access_.users_changed();  // other modules may change them unseen
+  engine_.mark_aof();
   const bool idle = engine_.keys() == reported_.keys && now < core_.routing().lease_until;
   if (!idle || now >= next_beat_) work(now);
 }

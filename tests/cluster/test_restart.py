@@ -1,12 +1,17 @@
 #!/usr/bin/python3
 """Every node restarts at once, under the same ports or others: the cluster finds itself again, with the same ids, the
 same slots and every key."""
+import contextlib
+import os
 import pathlib
+import re
 import shutil
+import signal
 import time
 
 from harness import HOST, NATIVE, Cluster, Skipped, check, equal, load_keys, main, missing_keys, say, take_port, wait_until
 from resp import tag_of
+from sets import DataSet
 
 PERSISTENT = {"appendonly": "yes", "appendfsync": "everysec"}
 DUMPS = {"save": "3600 1"}
@@ -134,7 +139,7 @@ def test_all_ports_changed_and_one_meet_per_node():
 
 
 def test_a_restarted_replica_is_forced():
-    """An append-only file keeps no replication offset, so a replica that loaded one does not stand by itself. When its
+    """An append-only file without marks is of unknown age, so a replica that loaded one does not stand by itself. When its
     primary never comes back a user's word is the way out."""
     with Cluster(6, config=PERSISTENT).start() as cluster:
         cluster.create(replicas=1)
@@ -143,7 +148,10 @@ def test_a_restarted_replica_is_forced():
         primary, (replica, *_), _ = cluster.shards()[0]
         time.sleep(1.5)  # everysec
         cluster.kill([primary, replica])
+        (replica.folder / "nodes.conf.swim.marks").unlink(missing_ok=True)
         replica.start()
+        if not NATIVE:
+            wait_until(lambda: "does not stand: no sync" in replica.log(), f"{replica} waits for a user", 60)
         wait_until(lambda: "CLUSTER FAILOVER FORCE" in str(replica.ask("CLUSTER", "FAILOVER")), "the primary is down", 60)
         equal(replica.call("CLUSTER", "FAILOVER", "FORCE"), "OK", "FAILOVER FORCE")
         wait_until(lambda: replica.nodes()[replica.id()].is_primary, "it took over", 60)
@@ -237,6 +245,64 @@ def test_lost_data_and_lost_machines():
         equal(missing_keys([s.address for s in there], expected), [], "keys of the shard whose primary stays away")
 
 
+def last_life(server):
+    return server.log().split("Module 'swim' loaded")[-1]
+
+
+def loaded_offset(server):
+    """Of its append-only file, as it said at its last start."""
+    return int(re.findall(r"append-only file has data of shard \w+ up to offset (\d+)", last_life(server))[0])
+
+
+def test_the_newest_append_only_file_takes_over():
+    """All are killed, and the primary stays away. The replica with the last write takes over: when the other one has missed it,
+    and when the other one was killed between a full sync and the rewrite, with an old file and a higher offset."""
+    if NATIVE:
+        raise Skipped("natively nobody takes over")
+    with Cluster(3) as cluster:
+        config = {"appendonly": "yes", "appendfsync": "always", "swim.keeper": "no"}
+        data = DataSet(3, 0, config=config, of=cluster.servers).start()
+
+        def write(primary, value):
+            """Returns the offsets before and behind it."""
+            before = int(primary.replication()["master_repl_offset"])
+            wait_until(lambda: primary.ask("SET", "last", value) == "OK", f"{primary} takes a write")
+            for server in data.running():
+                wait_until(lambda: server.ask("GET", "last") == value, f"{server} has it")
+            return before, int(primary.replication()["master_repl_offset"])
+
+        def takes_over(heir, other, value):
+            start_again(cluster, other, heir)
+            wait_until(lambda: "master" in (heir.role(), other.role()), "a replica takes over", 60)
+            equal(heir.role(), "master", f"the role of {heir}")
+            wait_until(lambda: heir.ask("GET", "last") == value, f"{heir} serves the last write")
+
+        primary = data.primary()
+        behind, heir = sorted(data.replicas(), key=lambda s: s.call("SWIM.CLUSTER", "MYID"))  # the lower id wins a tie
+        cluster.wait_on_disk()
+        write(primary, "x" * 100_000)
+        behind.kill()
+        before, after = write(primary, "missed")
+        cluster.kill()
+        behind.config["rdb-key-save-delay"] = 100_000_000  # its rewrite does not end
+        takes_over(heir, behind, "missed")
+        old = loaded_offset(behind)
+        check(100_000 < old <= before < loaded_offset(heir) <= after, f"{old}, {before}, {loaded_offset(heir)}, {after}")
+
+        primary.start()
+        data.wait_whole()
+        cluster.wait_on_disk([primary])
+        write(heir, "counted anew")
+        rewrite = wait_until(lambda: re.findall(r"rewriting started by pid (\d+)", last_life(behind)), "a rewrite")[-1]
+        cluster.kill()
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(int(rewrite), signal.SIGKILL)
+        del behind.config["rdb-key-save-delay"]
+        takes_over(primary, behind, "counted anew")
+        equal(loaded_offset(behind), old, "the offset of the file that was not written anew")
+        check(loaded_offset(primary) < old, "the newer file has the lower offset")
+
+
 def test_a_replica_that_never_synced():
     """It holds another shard's data, and the primary that it was given to refuses it. It is not promoted: neither as it is,
     nor after a restart with its old dump, nor if its server has no REPLICAOF and stays nobody's replica."""
@@ -294,6 +360,7 @@ if __name__ == "__main__":
         test_a_restarted_replica_is_forced,
         test_an_orderly_end_has_everything,
         test_lost_data_and_lost_machines,
+        test_the_newest_append_only_file_takes_over,
         test_a_replica_that_never_synced,
         test_a_replica_that_restarts_gets_what_it_lacks,
         test_an_emptied_replica_gets_everything_though_it_restarted,

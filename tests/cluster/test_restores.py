@@ -56,7 +56,7 @@ def test_all_replicas_are_lost():
 
 
 def test_a_machine_is_lost_while_nobody_runs():
-    """Its replica takes over by itself with a dump, and by the operator's word with an append-only file."""
+    """Its replica takes over by itself, with a dump or an append-only file."""
     if NATIVE:
         raise Skipped("natively nobody takes over")
     for config in (DUMPS, APPEND_ONLY):
@@ -70,9 +70,6 @@ def test_a_machine_is_lost_while_nobody_runs():
             others = [server for server in cluster if server is not primary]
             for server in others:
                 server.start()
-            if config == APPEND_ONLY:
-                wait_until(lambda: "does not stand: no sync" in replica.log(), f"{replica} waits for the operator")
-                follow("No replica takes over", replica)
             wait_until(lambda: replica.role() == "master", f"{replica} takes over")
             cluster.wait_ok(others)
             equal(missing_keys([server.address for server in others], keys), [], "lost keys")

@@ -68,9 +68,8 @@ def test_new_addresses():
 
 
 def test_some_missing():
-    """A primary of one shard and a replica of another, which is not the first shard's witness, stay away. The shard without
-    its primary says that its replica, which has only what it loaded, does not stand (natively neither); everything is
-    there when they return."""
+    """A primary of one shard and a replica of another, which is not the first shard's witness, stay away. In the shard without
+    its primary the replica takes over with what it loaded (natively it does not); everything is there when they return."""
     network, keys = formed()
     with network:
         bereft, *others = network.shards()
@@ -79,10 +78,8 @@ def test_some_missing():
         widow = bereft[1][0]
         network.kill()
         start_all([s for s in network if s not in away])
-        wait_until(lambda: all(s.cluster_info()["cluster_state"] == "fail" for s in network.running()), "not whole", LIMIT_S)
         if not NATIVE:
-            wait_until(lambda: "this replica does not stand" in widow.log(), f"{widow} says so", LIMIT_S)
-        time.sleep(2)
+            wait_until(lambda: widow.role() == "master", f"{widow} takes over", LIMIT_S)
         start_all(away)
         all_there(network, keys)
 

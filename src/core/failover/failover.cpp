@@ -6,6 +6,7 @@ namespace vswim::core {
 
 bool stands_before(const Candidate& a, const Candidate& b) {
   if (a.synced != b.synced) return a.synced;
+  if (a.reign != 0 && b.reign != 0 && a.reign != b.reign) return a.reign > b.reign;
   return a.offset != b.offset ? a.offset > b.offset : a.node < b.node;
 }
 

@@ -18,11 +18,13 @@ struct Candidate {
   // history. A primary that was deposed and not yet synced may hold a higher offset of writes that nobody
   // else ever saw.
   bool synced = true;
+  // Of an append-only file that it loaded, else 0. Offsets may have begun anew between two reigns.
+  std::uint64_t reign = 0;
   friend bool operator==(const Candidate&, const Candidate&) = default;
 };
 
-// In sync before others, then more replicated data, then the lower id: the same order on every node that sees
-// the same offsets.
+// In sync before others, then the later reign where both tell one, then more replicated data, then the lower id: the same
+// order on every node that sees the same offsets.
 bool stands_before(const Candidate& a, const Candidate& b);
 // How many of the others stand before `self`; 0: the best.
 std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& others);

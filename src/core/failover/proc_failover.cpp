@@ -14,6 +14,7 @@ using Phase = FailoverState::Phase;
 
 constexpr Duration exchange_limit =
     milliseconds(80);  // for peers' last offsets, FAIL peers are not waited for
+constexpr Duration loaded_exchange_limit = seconds(2);  // gossip does not say what append-only files have
 constexpr Duration turn_interval =
     milliseconds(250);                  // the next best waits this long per rank before it asks again
 constexpr std::uint32_t turns_max = 8;  // then it stands although somebody better answers: that one never did
@@ -54,7 +55,7 @@ void enter(Machine& m, Phase phase, std::optional<Duration> time = {}) {
 
 void exchange(Machine& m) {
   m.failover.asked = m.now;
-  enter(m, Phase::exchanging, exchange_limit);
+  enter(m, Phase::exchanging, standing_reign(m) != 0 ? loaded_exchange_limit : exchange_limit);
 }
 
 bool everybody_answered(const Machine& m) {
@@ -72,7 +73,9 @@ std::vector<Candidate> candidates(const Machine& m) {
     if (peer == m.failover.deposed) continue;
     if (m.log.in_sync() && !m.log.in_sync()->value.nodes.contains(peer)) continue;  // it does not stand
     if (const auto* fresh = offset_since(m, peer, m.failover.asked)) {
-      if (fresh->may_stand) others.push_back({peer, fresh->offset, fresh->synced});
+      const auto* info = m.view.info(peer);
+      if (fresh->may_stand)
+        others.push_back({peer, fresh->offset, fresh->synced, info != nullptr ? info->loaded_reign : 0});
     } else if (const auto known = m.view.offset(peer); known && known->may_stand && m.failover.turns == 0) {
       others.push_back({peer, known->offset, true});
     }
@@ -97,7 +100,7 @@ void on_elected(Machine& m, const contract::Completed& done) {
 
 void decide_standing(Machine& m) {
   const bool synced = m.engine.ran_on || keeps_confirmed(m);
-  const auto rank = rank_of({m.view.self(), m.engine.report.offset, synced}, candidates(m));
+  const auto rank = rank_of({m.view.self(), standing_offset(m), synced, standing_reign(m)}, candidates(m));
   if (rank > 0 && m.failover.turns < turns_max) {
     ++m.failover.turns;
     enter(m, Phase::waiting_turn, turn_interval * rank);
@@ -108,7 +111,7 @@ void decide_standing(Machine& m) {
     return;
   }
   m.note(NoteLevel::notice, "failover: standing for primary of this shard with replication offset " +
-                                std::to_string(m.engine.report.offset));
+                                std::to_string(standing_offset(m)));
   enter(m, Phase::proposing);
 }
 
@@ -212,8 +215,12 @@ void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& qu
   if (last_writes_arrive(m)) return answer_after_last_writes(m, from);
   const bool stays = m.end.phase == EndState::Phase::idle;
   if (stays) on_courted(m, from);
-  m.send(from, OffsetAnswer{question.shard, std::max(m.engine.report.offset, m.in_sync.offset),
-                            stays && has_copy(m), m.engine.ran_on || keeps_confirmed(m)});
+  // What was loaded counts among replicas. A primary compares the answer with its own stream.
+  const bool rival = m.log.primaryship() && m.log.primaryship()->node != from && lost_primary(m);
+  const auto offset = rival ? standing_offset(m) : m.engine.report.offset;
+  m.send(from, OffsetAnswer{question.shard, std::max(offset, m.in_sync.offset),
+                            stays && (rival ? has_copy_soon(m) : has_copy(m)),
+                            m.engine.ran_on || keeps_confirmed(m)});
 }
 
 }  // namespace vswim::core

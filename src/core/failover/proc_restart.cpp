@@ -18,8 +18,13 @@ constexpr Duration stands_patience = seconds(20);      // and those that promise
 constexpr Duration lone_patience = milliseconds(500);  // before believing that there is nobody to ask
 constexpr Duration standing_limit = seconds(3);  // how long a replica pursues what a restart notice started
 
-// Another shard's data is nothing here.
-EngineReport came_back_with(const Machine& m) { return m.has_own_data() ? m.engine.report : EngineReport{}; }
+// Another shard's data is nothing here. The offset of an append-only file may be of a count that has begun anew since: it
+// outranks no replica that ran on.
+EngineReport came_back_with(const Machine& m) {
+  auto has = m.has_own_data() ? m.engine.report : EngineReport{};
+  if (has.loaded_reign != 0) has.loaded_offset = 0;
+  return has;
+}
 
 bool lost_all(const Machine& m) {
   const auto has = came_back_with(m);

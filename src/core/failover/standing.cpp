@@ -53,6 +53,21 @@ EngineReport standing_report(const Machine& m) {
 
 bool has_copy(const Machine& m) { return why_not_stand(standing_report(m), m.settings).empty(); }
 
+bool has_copy_soon(const Machine& m) {
+  const bool lost = m.failover.lost_since != Instant::never();
+  const bool waits = lost && m.now < m.failover.lost_since + return_time && !m.engine.data_of;
+  return has_copy(m) || (waits && why_not_stand(m.loaded_report(), m.settings).empty());
+}
+
+std::uint64_t standing_reign(const Machine& m) {
+  const auto& report = m.engine.report;
+  return !m.engine.data_of && report.loaded_offset > 0 && m.has_own_data() ? report.loaded_reign : 0;
+}
+
+std::uint64_t standing_offset(const Machine& m) {
+  return standing_reign(m) != 0 ? m.engine.report.loaded_offset : m.engine.report.offset;
+}
+
 std::string why_not_succeed(const Machine& m) {
   const auto reason = why_not_stand(standing_report(m), m.settings);
   if (reason.empty())
@@ -73,8 +88,8 @@ bool would_succeed(const Machine& m) {
   return has_copy(m) && !lacks;
 }
 
-// A user may count on what was loaded from disk, of which this node itself does not know how old it is: an
-// append-only file keeps no replication offset.
+// A user may count on what was loaded from disk, of which this node itself does not know how old it is, as of an
+// append-only file that was put there.
 std::string why_not_force(const Machine& m) {
   const auto engine = standing_report(m);
   const bool loaded = (engine.keys > 0 || engine.loaded_offset > 0) && m.has_own_data();

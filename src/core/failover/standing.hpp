@@ -21,5 +21,10 @@ std::string why_not_force(const Machine& m);
 std::string why_not_take_over(const Machine& m);
 bool would_succeed(const Machine& m);  // if its primary were lost now: what the others are told
 bool has_copy(const Machine& m);       // that is recent enough
+bool has_copy_soon(const Machine& m);  // or will, when a lost primary has had its time to come back
+
+// How new its data is, to be compared with that of others (Candidate).
+std::uint64_t standing_offset(const Machine& m);
+std::uint64_t standing_reign(const Machine& m);
 
 }  // namespace vswim::core

@@ -60,6 +60,7 @@ std::uint64_t Engine::keys() const {
 }
 
 bool Engine::replicate(const std::string& host, const std::string& port) {
+  mark_aof();
   names_.clear();
   const Reply reply(api_, api_.Call(ctx_, "REPLICAOF", "cc", host.c_str(), port.c_str()));
   if (!reply.failed()) return true;
@@ -152,14 +153,60 @@ void Engine::fence_off(const std::string& host, std::uint16_t port) {
 }
 
 void Engine::know(const core::KnowHistory& known) {
+  const auto before = std::exchange(known_, known);
+  mark_wanted_ = true;
+  mark_aof();
+  if (before.history == known.history && before.shard == known.shard) return;
   if (histories_.add(known.history, known.shard)) return;
   log_.warning("the histories of this shard's data could not be written beside the state file");
 }
 
-// A replica takes up the history of its dump, a primary has it for its former one. Of an append-only file nothing is told:
-// what a replica has then is a new name.
+bool Engine::has_aof() const { return (api_.GetContextFlags(ctx_) & context_flag::append_only) != 0; }
+
+// What the server has yet to append. None: the file is not of this data, as after a full sync until it has been written anew.
+std::optional<std::uint64_t> Engine::unwritten_aof() const {
+  ServerInfo* info = api_.GetServerInfo(ctx_, "persistence");
+  const auto number = [&](const char* name) {
+    const char* value = api_.ServerInfoGetFieldC(info, name);
+    return value ? std::optional(leading_number<std::uint64_t>(value)) : std::nullopt;
+  };
+  const bool behind = number("aof_rewrite_scheduled") != 0U ||
+                      (number("aof_rewrite_in_progress") != 0U && aof_marks.is_being_replaced());
+  const auto unwritten = number("aof_buffer_length");
+  api_.FreeServerInfo(ctx_, info);
+  return behind ? std::nullopt : unwritten;
+}
+
+void Engine::mark_aof() {
+  if (known_.history.empty() || loading_ || !has_aof()) return;
+  if (!aof_marks.look() && !mark_wanted_) return;
+  const ReplicationInfo info = read_replication();
+  if (info.history != known_.history || info.sync_in_progress || emptied_) return;
+  const auto unwritten = unwritten_aof();
+  if (!unwritten) return;
+  mark_wanted_ = false;
+  aof_marks.mark({known_.shard, known_.reign, info.offset}, *unwritten);
+  if (aof_marks.failed() && !std::exchange(warned_of_marks_, true))
+    log_.warning("the age of the append-only file could not be written beside the state file");
+}
+
+// A release that makes no marks may have gone on with the file, in another shard.
+void Engine::judge_loaded_aof() {
+  const auto found = aof_marks.find();
+  loaded_of_ = histories_.newest();
+  if (!found || (found->goes_on && loaded_of_ && loaded_of_ != found->age.shard))
+    return log_.notice("it is not known how old the append-only file is");
+  loaded_of_ = found->age.shard;
+  loaded_offset_ = std::max<std::uint64_t>(found->age.offset, 1);
+  loaded_reign_ = std::max<std::uint64_t>(found->age.reign, 1);
+  log_.notice("the append-only file has data of shard " + found->age.shard.hex() + " up to offset " +
+              std::to_string(found->age.offset));
+}
+
+// A replica takes up the history of its dump, a primary has it for its former one.
 void Engine::judge_loaded(const ReplicationInfo& info) {
   loaded_ = Loaded::judged;
+  if (has_aof()) return judge_loaded_aof();
   const auto known = histories_.shard_of(info.is_replica ? info.history : info.former_history);
   const std::uint64_t here = known ? std::max<std::uint64_t>(info.offset, 1) : 0;  // as in parse_replication
   const std::uint64_t end = info.is_replica ? here : info.former_end;
@@ -198,6 +245,7 @@ core::EngineReport Engine::report() {
   report.keys = keys();
   report.loaded_offset = loaded_offset_;
   report.loaded_of = loaded_of_;
+  report.loaded_reign = loaded_reign_;
   report.replicas = info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();
   if (info.is_replica && info.link_up) report.link = own_end_;

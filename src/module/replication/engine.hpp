@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "core/engine.hpp"
+#include "module/replication/aof_marks.hpp"
 #include "module/replication/followers.hpp"
 #include "module/replication/histories.hpp"
 #include "module/server_api/api.hpp"
@@ -60,6 +61,8 @@ class Engine {
   void loaded_from_disk() { loaded_ = Loaded::just_now; }
   void remember_histories(const std::string& path) { histories_.open(path); }
   void know(const core::KnowHistory& known);
+  AofMarks aof_marks;
+  void mark_aof();             // at each beat of the server's timer, and before the data may become another's
   bool has_databases = false;  // above 0
   std::uint64_t keys() const;
 
@@ -67,6 +70,9 @@ class Engine {
   bool replicate(const std::string& host, const std::string& port);
   ReplicationInfo read_replication() const;  // not by INFO, which MONITOR would show each time
   void judge_loaded(const ReplicationInfo& info);
+  void judge_loaded_aof();
+  bool has_aof() const;
+  std::optional<std::uint64_t> unwritten_aof() const;
   std::string find_own_end() const;
   void note_name(const ReplicationInfo& info);
   std::string refusal() const;
@@ -82,11 +88,14 @@ class Engine {
   bool attached_ = false;
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
-  std::uint64_t loaded_offset_ = 0;
+  std::uint64_t loaded_offset_ = 0, loaded_reign_ = 0;
   std::optional<ShardId> loaded_of_;
   std::string own_end_;             // of the link to the primary
   std::vector<std::string> names_;  // as a primary, since it is one: of its history, the present one last
   Histories histories_;
+  core::KnowHistory known_;   // the last that Core told
+  bool mark_wanted_ = false;  // that is news
+  bool warned_of_marks_ = false;
 };
 
 }  // namespace vswim::module

@@ -1,5 +1,5 @@
 // Of which shard each replication history is that this node was in sync with, or made. A dump names its
-// history and its place in it, an append-only file neither; the server knows nothing of shards. So this small
+// history and its place in it, an append-only file neither (aof_marks.hpp); the server knows nothing of shards. So this small
 // file beside the node's state file tells after a restart whose data was loaded. Without it the data is
 // believed to be of the shard that the node is in.
 #pragma once

@@ -86,8 +86,8 @@ struct KeyInfo {
 
 namespace context_flag {
 constexpr int script = 1 << 0, multi = 1 << 1, primary = 1 << 2, replica = 1 << 3, read_only = 1 << 4,
-              cluster = 1 << 5, loading = 1 << 13, deny_blocking = 1 << 21, resp3 = 1 << 22,
-              server_startup = 1 << 24;
+              cluster = 1 << 5, append_only = 1 << 6, loading = 1 << 13, deny_blocking = 1 << 21,
+              resp3 = 1 << 22, server_startup = 1 << 24;
 }
 namespace notify {
 constexpr int generic = 1 << 2, string = 1 << 3, list = 1 << 4, set = 1 << 5, hash = 1 << 6, zset = 1 << 7,

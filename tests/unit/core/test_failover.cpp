@@ -30,6 +30,18 @@ bool any_primary(Cluster& cluster, const std::vector<std::size_t>& nodes) {
 
 }  // namespace
 
+TEST_CASE("of two append-only files that of the later reign goes first, whatever its offset") {
+  Rng rng(1);
+  const auto one = rng.id<NodeId>(), other = rng.id<NodeId>();
+  CHECK(stands_before({one, 5, false, 9}, {other, 1'000, false, 8}));
+  CHECK(stands_before({one, 1'000, false, 9}, {other, 5, false, 9}));
+  CHECK(stands_before({one, 1'000, false, 0}, {other, 5, false, 9}));  // a dump tells none
+  CHECK(stands_before({one, 5, true, 0}, {other, 1'000, false, 9}));
+  NodeInfo info;
+  info.loaded_reign = 9;
+  CHECK(parse_node_info(node_info_text(info)) == info);
+}
+
 TEST_CASE("Core tells its provider what speaks against witnesses: slots they serve, the shard's own zones") {
   auto cluster = make_cluster();
   create_cluster(*cluster, 4, 2);

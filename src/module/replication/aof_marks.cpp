@@ -1,0 +1,167 @@
+#include "module/replication/aof_marks.hpp"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <bit>
+#include <fstream>
+#include <sstream>
+#include <utility>
+
+#include "base/hash.hpp"
+#include "runtime/state_file.hpp"
+
+namespace vswim::module {
+namespace {
+
+// Lines of one length, which are written over in place. Every second mark goes into the first line, every fourth into the next,
+// and so on. The last line has the first mark of a base or a shard, which stays.
+constexpr std::size_t line_bytes = 256, lines = 16;
+constexpr std::uint64_t no_base = 0;  // or an empty one, which is like any other
+
+std::size_t line_of(std::uint64_t number, bool first) {
+  return first ? lines - 1 : std::min(static_cast<std::size_t>(std::countr_zero(number)), lines - 2);
+}
+
+}  // namespace
+
+void AofMarks::open(const std::string& path, const std::string& folder, const std::string& name) {
+  path_ = path;
+  folder_ = folder;
+  name_ = name;
+  manifest_path_ = folder_ / (name + ".manifest");
+  if (const auto marks = read(); !marks.empty()) last_ = marks.front();
+}
+
+// A line is a checksum and the words that it is of.
+std::vector<AofMarks::Mark> AofMarks::read() const {
+  std::vector<Mark> marks;
+  std::ifstream file(path_, std::ios::binary);
+  std::string line(line_bytes, ' ');
+  for (std::size_t i = 0; i < lines && file.read(line.data(), line_bytes); ++i) {
+    const auto blank = line.find(' ');
+    if (blank == std::string::npos) continue;
+    const std::string text = line.substr(blank + 1, line.find_last_not_of(" \n") - blank);
+    if (line.substr(0, blank) != std::to_string(hash64(text))) continue;
+    std::istringstream words(text);
+    std::string shard;
+    Mark mark;
+    words >> mark.number >> shard >> mark.age.reign >> mark.age.offset >> mark.place.base >>
+        mark.place.part >> mark.place.length >> mark.print;
+    const auto id = ShardId::parse(shard);
+    if (!words || !id) continue;
+    mark.age.shard = *id;
+    marks.push_back(mark);
+  }
+  std::ranges::sort(marks, std::greater{}, &Mark::number);
+  return marks;
+}
+
+// Nobody waits for the disk. Another thread has it keep a first mark, without which a power loss would leave none that fits.
+bool AofMarks::write(const Mark& mark, bool first) {
+  std::string text = std::to_string(mark.number) + ' ' + mark.age.shard.hex();
+  for (const auto number :
+       {mark.age.reign, mark.age.offset, mark.place.base, mark.place.part, mark.place.length, mark.print})
+    text += ' ' + std::to_string(number);
+  std::string line = std::to_string(hash64(text)) + ' ' + text;
+  line.resize(line_bytes - 1, ' ');
+  line += '\n';
+  runtime::FileDescriptor file(::open(path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
+  const auto at = static_cast<off_t>(line_of(mark.number, first) * line_bytes);
+  if (::pwrite(file.get(), line.data(), line_bytes, at) != static_cast<ssize_t>(line_bytes)) return false;
+  const bool busy = syncs_.valid() && syncs_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
+  if (first && !busy) syncs_ = std::async([written = std::move(file)] { ::fsync(written.get()); });
+  return true;
+}
+
+std::optional<AofManifest> AofMarks::read_manifest() const {
+  std::ifstream file(manifest_path_);
+  return parse_manifest(file);
+}
+
+std::optional<std::uint64_t> AofMarks::print_of_base(const AofManifest& manifest) const {
+  const auto size = size_of(folder_ / manifest.base);
+  if (manifest.base.empty() || size == 0U) return no_base;
+  return size ? fingerprint(folder_ / manifest.base, *size) : std::nullopt;
+}
+
+std::optional<std::uint64_t> AofMarks::print_at(const AofManifest& manifest, const Place& place) const {
+  const auto part = manifest.parts.find(place.part);
+  return part == manifest.parts.end() ? std::nullopt : fingerprint(folder_ / part->second, place.length);
+}
+
+std::optional<AofMarks::Found> AofMarks::find() const {
+  const auto manifest = read_manifest();
+  if (!manifest) return std::nullopt;
+  const auto base = print_of_base(*manifest);
+  std::optional<Found> cut_short;  // before all marks: whose it is, is still known
+  for (const Mark& mark : read()) {
+    if (mark.place.base != base || (base == no_base && mark.place.length == 0)) continue;
+    const auto print = print_at(*manifest, mark.place);
+    if (!print && base != no_base) cut_short = Found{{mark.age.shard}};
+    if (print != mark.print) continue;
+    std::uint64_t behind = 0;
+    for (const auto& [number, name] : manifest->parts) {
+      if (number < mark.place.part) continue;
+      std::ifstream commands(folder_ / name, std::ios::binary);
+      if (number == mark.place.part) commands.seekg(static_cast<std::streamoff>(mark.place.length));
+      behind += replicated_bytes(commands);
+    }
+    return Found{{mark.age.shard, mark.age.reign, mark.age.offset + behind}, behind > 0};
+  }
+  return cut_short;
+}
+
+// The time of a file is too coarse to show every change, so the manifest is also read when the last part has changed.
+bool AofMarks::look() {
+  std::error_code missing;
+  const auto time = std::filesystem::last_write_time(manifest_path_, missing);
+  const bool as_before = manifest_ && time == manifest_time_ &&
+                         size_of(folder_ / manifest_->parts.rbegin()->second) == end_.length;
+  if (!as_before && !find_end(time != manifest_time_)) {
+    manifest_.reset();
+    return false;
+  }
+  manifest_time_ = time;
+  write_waiting();
+  return end_ != last_.place;
+}
+
+bool AofMarks::find_end(bool anew) {
+  const auto known = std::exchange(manifest_, read_manifest());
+  if (!manifest_) return false;
+  if (anew || !known || known->base != manifest_->base) {
+    const auto base = print_of_base(*manifest_);
+    if (!base) return false;
+    end_.base = *base;
+  }
+  const auto& [part, name] = *manifest_->parts.rbegin();
+  const auto length = size_of(folder_ / name);
+  if (!length) return false;
+  end_ = {end_.base, part, *length};
+  return true;
+}
+
+bool AofMarks::is_being_replaced() const {
+  return size_of(folder_ / ("temp-" + name_ + ".incr")).has_value();
+}
+
+void AofMarks::mark(const DataAge& age, std::uint64_t unwritten) {
+  if (!manifest_) return;
+  waiting_ = Mark{last_.number + 1, age, {end_.base, end_.part, end_.length + unwritten}};
+  write_waiting();
+}
+
+void AofMarks::write_waiting() {
+  if (!waiting_ || !manifest_ || waiting_->place.base != end_.base) return waiting_.reset();
+  Mark mark = *waiting_;
+  const auto print = print_at(*manifest_, mark.place);
+  if (!print) return;
+  waiting_.reset();
+  mark.print = *print;
+  failed_ = !write(mark, mark.place.base != last_.place.base || mark.age.shard != last_.age.shard);
+  if (!failed_) last_ = mark;
+}
+
+}  // namespace vswim::module

@@ -1,0 +1,74 @@
+// A dump names its replication history and offset, an append-only file does not. So a small file beside the state file has
+// marks: "up to this byte it is that shard's data, up to that offset". A mark counts only where the append-only file still has
+// what it had then. After a power loss either file may be the older one, so marks of many ages are kept.
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <future>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "module/replication/aof_files.hpp"
+
+namespace vswim::module {
+
+struct DataAge {
+  ShardId shard;
+  std::uint64_t reign = 0, offset = 0;  // as in core::KnowHistory, and in its history
+  friend bool operator==(const DataAge&, const DataAge&) = default;
+};
+
+class AofMarks {
+ public:
+  // `folder`, `name`: appenddirname and appendfilename. A missing file has no marks, a damaged mark is none.
+  void open(const std::string& path, const std::string& folder, const std::string& name);
+
+  struct Found {
+    DataAge age;
+    bool goes_on = false;  // behind the mark; the offset includes that
+  };
+  std::optional<Found> find() const;  // how old the append-only file is, as it lies there
+
+  // Whether the append-only file has changed since the last mark. This writes a mark that waited for the server.
+  bool look();
+  // The server writes a file that takes the place of this one, and appends to this one no more. Or it once did, and was killed.
+  bool is_being_replaced() const;
+  // After look(): the file has this data, when the server has appended so many bytes more.
+  void mark(const DataAge& age, std::uint64_t unwritten);
+  bool failed() const { return failed_; }  // the disk did not take the last one
+
+ private:
+  struct Place {
+    std::uint64_t base = 0;  // its fingerprint
+    std::uint64_t part = 0, length = 0;
+    friend bool operator==(const Place&, const Place&) = default;
+  };
+  struct Mark {
+    std::uint64_t number = 0;
+    DataAge age;
+    Place place;
+    std::uint64_t print = 0;  // of the part, up to that length
+  };
+  std::vector<Mark> read() const;  // the newest first
+  std::optional<AofManifest> read_manifest() const;
+  std::optional<std::uint64_t> print_of_base(const AofManifest& manifest) const;
+  std::optional<std::uint64_t> print_at(const AofManifest& manifest, const Place& place) const;
+  bool find_end(bool anew);
+  void write_waiting();
+  bool write(const Mark& mark, bool first);
+
+  std::string path_, name_;
+  std::filesystem::path folder_, manifest_path_;
+  std::optional<AofManifest> manifest_;  // as last seen, at
+  std::filesystem::file_time_type manifest_time_;
+  Place end_;
+  Mark last_;
+  std::optional<Mark> waiting_;
+  bool failed_ = false;
+  std::future<void> syncs_;
+};
+
+}  // namespace vswim::module
