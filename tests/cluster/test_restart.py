@@ -282,10 +282,12 @@ def test_the_newest_append_only_file_takes_over():
         cluster.wait_on_disk()
         write(primary, "x" * 100_000)
         behind.kill()
-        before, after = write(primary, "missed")
+        missed = "y" * 10_000  # more than the PINGs behind a mark, which are in no file
+        before, after = write(primary, missed)
         cluster.kill()
         behind.config["rdb-key-save-delay"] = 100_000_000  # its rewrite does not end
-        takes_over(heir, behind, "missed")
+        behind.config["aof-use-rdb-preamble"] = "no"  # or 9.1 takes the dump of the sync instead
+        takes_over(heir, behind, missed)
         old = loaded_offset(behind)
         check(100_000 < old <= before < loaded_offset(heir) <= after, f"{old}, {before}, {loaded_offset(heir)}, {after}")
 
