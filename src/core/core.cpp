@@ -82,6 +82,7 @@ void step(Machine& m) {
   check_restart(m);
   update_rights(m);
   status::watch_primary(m);
+  step_substitute(m);
   if (m.due(m.next_loss)) m.dirty = true;
   const bool changed = m.dirty;
   if (m.dirty) rebuild(m);
@@ -174,6 +175,7 @@ void on_reset(Machine& m, const contract::Reset& reset) {
     m.view.reset(contract::Namespace::global);
     m.view.set_identity(reset.self, reset.own_shard);
     forget_published(m);
+    forget_foundings(m);
     yield_after_join(m);
   }
   m.dirty = true;
@@ -189,6 +191,7 @@ void dispatch(Machine& m, const contract::Event& event) {
                         [&](const contract::GossipUpdated& e) {
                           for (const auto& reg : e.registers) {
                             status::note_register(m, reg);
+                            if (e.scope == contract::Scope::global) note_founding(m, reg);
                             if (!m.view.apply(e.scope, reg)) ++m.refused_values;
                             if (e.scope == contract::Scope::global && is_core_key(reg.key)) m.dirty = true;
                           }

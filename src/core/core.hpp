@@ -39,6 +39,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool require_full_coverage = true;
   bool allow_reads_when_down = false;
   bool replica_no_failover = false;
+  bool serve_without_majority = false;  // failover/proc_substitute.cpp
   std::int64_t replica_validity_factor = 10;
   bool allow_replica_migration = true;  // this node may go to another shard by itself
   std::int64_t migration_barrier = 1;   // good replicas that a primary keeps when one leaves it by itself

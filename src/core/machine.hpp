@@ -108,6 +108,7 @@ struct ShardLife {
   RestartState restart;         // proc_restart.cpp
   HandOverState hand_over;      // proc_hand_over.cpp
   ManualState manual;           // proc_manual_failover.cpp
+  SubstituteState substitute;        // proc_substitute.cpp
   InSyncState in_sync;          // proc_in_sync.cpp, replica_links.cpp
   KeptState kept;               // the same
   ReplicaLinks links;           // replica_links.cpp
@@ -162,6 +163,7 @@ struct Machine : ShardLife {
   OwnMoveState own_move;                                   // proc_own_move.cpp
   OutsideState outside;                                    // outside/
   SlotSet taken_slots;           // proc_takeover.cpp: on the way into a shard of this node's own
+  Takeovers takeovers;           // proc_takeover.cpp
   bool copy_left = false;        // core.cpp: of the shard whose replica it was: RESET drops the keys
   WitnessAdvice witness_advice;  // witness_advice.cpp
 
@@ -364,7 +366,7 @@ bool follows_elsewhere(const Machine& m);
 
 // ---- proc_own_move.cpp: to another shard without having been told ----
 bool may_move(const Machine& m);
-void move_by_itself(Machine& m, const ShardId& shard);
+void move_by_itself(Machine& m, const ShardId& shard, std::function<void(Machine&)> when_there = {});
 void leave_by_itself(Machine& m);  // a replica, for a shard of its own
 void check_way_home(Machine& m);
 

@@ -94,6 +94,10 @@ void publish_registers(Machine& m) {
   }
   if (m.primary_here) delete_others(m, m.view.own_shard(), desired, batch);
   if (batch.empty()) return;
+  // Who hears the claims of a substitute must know that it is one, or it would give up its keys for them.
+  const auto founding = founding_key(m.view.own_shard());
+  if (const auto* text = m.primary_here ? m.view.global().value(founding) : nullptr)
+    batch.push_back({founding, *text, m.view.global().revision(founding)});
   m.published = write_gossip(m, contract::Scope::global, std::move(batch),
                              [](Machine& machine, const auto&) { machine.unpublished = true; });
 }

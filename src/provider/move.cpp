@@ -11,7 +11,8 @@ namespace vswim::provider {
 
 namespace {
 constexpr Duration release_limit = milliseconds(500);
-constexpr Duration leave_limit = seconds(3);  // then the old seat stays a plain voter
+constexpr Duration leave_limit = seconds(3);          // then the old seat stays a plain voter
+constexpr Duration unheard_limit = milliseconds(20);  // for the release, where no majority is there to answer
 constexpr Duration enter_retry = milliseconds(500);
 constexpr Duration seat_write_retry = milliseconds(5);
 constexpr Duration enter_limit = seconds(30);  // then the intent is undone
@@ -52,7 +53,9 @@ void Provider::State::advance_move(Instant now) {
       move->write = 0;
       move->step = PendingMove::Step::release;
       move->inner = inner_ticket();
-      move->next_try = now + release_limit;
+      // Asked before the release, by which a leader ends its own majority.
+      move->unheard = move->fresh && seat != nullptr && !seat->has_majority_contact();
+      move->next_try = now + (move->unheard ? unheard_limit : release_limit);
       if (seat != nullptr) {
         seat->release(now, move->inner, false);
         return;
@@ -65,8 +68,11 @@ void Provider::State::advance_move(Instant now) {
       move->inner = inner_ticket();
       if (seat != nullptr && !move->left_old) {
         seat->set_has_core(now, false);
-        seat->request_member(now, move->inner, false, record.node, seat->seat().uuid, move->may_close);
-        return;
+        // A request that waits for a majority would remove this node when it has just come back to that shard.
+        if (!move->unheard) {
+          seat->request_member(now, move->inner, false, record.node, seat->seat().uuid, move->may_close);
+          return;
+        }
       }
       [[fallthrough]];
     case PendingMove::Step::leave_old:

@@ -67,6 +67,7 @@ struct PendingMove {
   std::size_t attempt = 0;
   Instant next_try{};
   Instant give_up{};
+  bool unheard = false;  // no majority of the old shard was there when this node began to leave
   bool left_old = false;
   Epoch epoch;
   std::string refusal;

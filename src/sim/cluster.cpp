@@ -126,6 +126,7 @@ NodeIndex Cluster::add_node() {
   config.shards = settings_.shards;
   config.replicas = settings_.replicas;
   config.rebalance = settings_.rebalance;
+  config.serve_without_majority = settings_.serve_without_majority;
   config.confirms = settings_.confirms;
   config.needs_replica = settings_.needs_replica;
   for (std::uint32_t seed = 0; seed < settings_.seeds; ++seed) config.seeds.push_back(bus_address(seed));

@@ -30,6 +30,7 @@ struct ClusterSettings {
   std::uint32_t tolerated_losses = 1;         // voters of a shard that may be lost at once
   std::int64_t shards = 0, replicas = 1;      // of a cluster that forms itself, with
   bool rebalance = false;
+  bool serve_without_majority = false;
   bool confirms = false;       // clients want to know that no failover loses their writes
   bool needs_replica = false;  // and are told so only of what a replica has, too
   std::uint32_t seeds = 0;     // the first so many machines as everybody's seeds

@@ -36,6 +36,7 @@ struct NodeConfig {
   std::vector<Address> seeds;
   Duration lease_ttl = seconds(1);
   bool replica_no_failover = false;
+  bool serve_without_majority = false;
   bool advises_witnesses = false;
   std::uint32_t tolerated_losses = 1;
   std::int64_t shards = 0, replicas = 1;  // of a cluster that forms itself

@@ -21,6 +21,7 @@ core::Settings core_settings(const NodeConfig& config) {
   settings.bus_port = config.bus.port;
   settings.lease_ttl = config.lease_ttl;
   settings.replica_no_failover = config.replica_no_failover;
+  settings.serve_without_majority = config.serve_without_majority;
   settings.advises_witnesses = config.advises_witnesses;
   settings.shards = config.shards;
   settings.replicas = config.replicas;

@@ -1,14 +1,19 @@
 #!/usr/bin/python3
 """CLUSTER FAILOVER TAKEOVER where the majority of a shard's voters will not come back: whoever survived serves again, the primary
-itself too, in a cluster of any size. When the others come back after all they follow, or stay away."""
+itself too, in a cluster of any size. When the others come back after all they follow, or stay away. And the same without a
+user, by swim.serve-without-majority. Servers have no keeper here: they are lost as with their machines."""
 import contextlib
+import json
 import time
 
 from faults import witness_of
-from harness import NATIVE, Cluster, Skipped, check, equal, main, wait_until
+from harness import NATIVE, Cluster, Skipped, check, equal, main, say, wait_until
+from network import Network
+from sets import DataSet
 
 # The other shard may lose its majority as well.
-CONFIG = {"appendonly": "yes", "appendfsync": "always", "cluster-require-full-coverage": "no"}
+CONFIG = {"appendonly": "yes", "appendfsync": "always", "cluster-require-full-coverage": "no", "swim.keeper": "no"}
+SETTING = "swim.serve-without-majority"
 
 
 def serves(server, key):
@@ -20,21 +25,48 @@ def serves(server, key):
 
 
 def taken_over(cluster, survivor, key):
+    began = time.monotonic()
     equal(survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK", "CLUSTER FAILOVER TAKEOVER")
-    wait_until(lambda: serves(survivor, key), f"{survivor} serves what it has", 60)
+    wait_until(lambda: serves(survivor, key), f"{survivor} serves what it has", 60, every_s=0.02)
+    say(f"served {time.monotonic() - began:.2f} s after TAKEOVER")
     equal(survivor.cluster_info()["cluster_slots_assigned"], "16384", "slots with an owner")
+
+
+def follows(server, primary):
+    replication = server.replication()
+    linked = replication["role"] == "slave" and replication["master_link_status"] == "up"
+    return linked and replication["master_port"] == str(primary.port)
+
+
+def status(server):
+    return json.loads(server.call("CLUSTER", "STATUS", "JSON"))
+
+
+def address(server):
+    return f"{server.host}:{server.port}"
+
+
+def says_for_whom_it_waits(survivor, lost):
+    """`lost`: servers, and whether they only vote."""
+
+    def waits():
+        told = [finding["waits"] for finding in status(survivor)["findings"] if "waits" in finding]
+        return next((one for one in told if one["survivor"] == address(survivor) and len(one["for"]) == len(lost)), None)
+
+    told = wait_until(waits, "SWIM.STATUS says that the shard waits", 60)
+    say("\n".join(survivor.call("CLUSTER", "STATUS")))
+    equal({one["address"]: one["only_votes"] for one in told["for"]}, {address(s): v for s, v in lost.items()}, "for whom")
+    for one in told["for"]:
+        check(0 < time.time() * 1000 - one["last_seen_ms"] < 120_000, f"when it was seen: {one}")
+    equal(told["lost_bytes"], 0, "what the replica had beyond its primary")
+    equal(told["command"], f"valkey-cli -h {survivor.host} -p {survivor.port} CLUSTER FAILOVER TAKEOVER", "the command")
+    check("goes on with its 1 key," in told["cost"], told["cost"])
 
 
 def comes_back_and_follows(server, survivor, key):
     """As a replica, without a word by anybody."""
     server.start()
-
-    def follows():
-        replication = server.replication()
-        linked = replication["role"] == "slave" and replication["master_link_status"] == "up"
-        return linked and replication["master_port"] == str(survivor.port)
-
-    wait_until(follows, f"{server} is a replica of {survivor}", 60, every_s=0.02)
+    wait_until(lambda: follows(server, survivor), f"{server} is a replica of {survivor}", 60, every_s=0.02)
     equal(survivor.role(), "master", f"the role of {survivor}")
 
 
@@ -48,11 +80,13 @@ def test_takeover_by_a_surviving_primary():
         key = "{%s}" % next(str(i) for i in range(100) if primary.ask("SET", "{%d}" % i, "kept") == "OK")
         check("replica" in str(primary.ask("CLUSTER", "FAILOVER", "TAKEOVER")), "a primary that serves refuses TAKEOVER")
         cluster.wait_replicated()
+        wait_until(lambda: primary.cluster_info()["swim_automatic_failover"] == "yes", "the replica has told its offset", 60)
         witness = witness_of(cluster, primary)
         replica.kill()
         witness.kill()
         wait_until(lambda: primary.cluster_info()["swim_shard_majority"] == "no", "it has no majority")
         check(not serves(primary, key), f"{primary} serves without a majority")
+        says_for_whom_it_waits(primary, {replica: False, witness: True})
         taken_over(cluster, primary, key)
         witness.start()
         comes_back_and_follows(replica, primary, key)
@@ -94,5 +128,59 @@ def test_who_was_forgotten_stays_away():
         check(not serves(primary, "key"), f"{primary} serves beside {replica}")
 
 
+def test_the_setting_when_it_is_too_late():
+    """One data set of two servers and an arbiter. The replica is left alone, and is then told to serve."""
+    if NATIVE:
+        raise Skipped("a setting of the module")
+    servers = DataSet(config=CONFIG).start()
+    primary, (replica,), (arbiter,) = servers.primary(), servers.replicas(), servers.arbiters
+    equal(primary.call("SET", "key", "kept"), "OK", "SET")
+    servers.wait_replicated()
+    arbiter.kill()
+    primary.kill()
+    wait_until(lambda: replica.fields("INFO", "swim")["swim_log_has_majority"] == "0", "it has no majority")
+    began = time.monotonic()
+    equal(replica.call("CONFIG", "SET", SETTING, "YES"), "OK", "CONFIG SET")
+    wait_until(lambda: replica.ask("SET", "more", 1) == "OK", f"{replica} takes writes", 60, every_s=0.02)
+    say(f"served {time.monotonic() - began:.2f} s after CONFIG SET")
+    check(serves(replica, "key"), "it serves what it had")
+    arbiter.start()
+    comes_back_and_follows(primary, replica, "key")
+
+
+def test_who_was_cut_off_tells_what_it_dropped():
+    """With the setting a primary serves on alone, beside its successor. That one has the majority, and wins."""
+    if NATIVE:
+        raise Skipped("a setting of the module")
+    with Network(3, trace=False, config={**CONFIG, SETTING: "yes"}).start() as network:
+        primary, replica, witness = network
+        network.create_small([primary], [(replica, primary)])
+        wait_until(lambda: primary.cluster_info()["swim_automatic_failover"] == "yes", "a failover is possible", 60)
+        began = time.monotonic()
+        network.isolate(primary)
+        wait_until(lambda: replica.ask("SET", "key", "kept") == "OK", "the replica takes over", 60)
+        succeeded = time.monotonic()
+        wait_until(lambda: primary.ask("SET", "lost", "x" * 1000) == "OK", "the primary serves alone", 60, every_s=0.02)
+        say(f"served alone {time.monotonic() - began:.2f} s after the cut")
+        wait_until(lambda: time.monotonic() > succeeded + 2, "the successor has served for more than a lease")
+        network.heal()
+        wait_until(lambda: follows(primary, replica), f"{primary} gives way", 60)
+        equal(replica.call("KEYS", "*"), ["key"], "what is left")
+        dropped = wait_until(lambda: status(witness)["shards"][0]["last_dropped"], "everybody hears what was dropped")
+        say(dropped["text"])
+        equal((dropped["nodes"], dropped["from"]), ([address(primary)], address(replica)), "who gave way to whom")
+        check(1000 < dropped["bytes"] < 2000 and dropped["since_ms"] < dropped["time_ms"], str(dropped))
+        equal(int(primary.cluster_info()["swim_dropped_bytes"]), dropped["bytes"], "the counter")
+        check(dropped["text"] in primary.log(), "the server log tells it")
+        check(dropped in json.loads(witness.call("CLUSTER", "EVENTS", "JSON")), "it is an event")
+        wait_until(lambda: str(witness.ask("GET", "key")).endswith(address(replica)), "clients are led to the winner")
+
+
 if __name__ == "__main__":
-    main(test_takeover_by_a_surviving_primary, test_takeover_by_the_last_of_two, test_who_was_forgotten_stays_away)
+    main(
+        test_takeover_by_a_surviving_primary,
+        test_takeover_by_the_last_of_two,
+        test_who_was_forgotten_stays_away,
+        test_the_setting_when_it_is_too_late,
+        test_who_was_cut_off_tells_what_it_dropped,
+    )

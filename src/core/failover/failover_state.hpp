@@ -11,6 +11,7 @@
 #include "base/time.hpp"
 #include "contract/types.hpp"
 #include "core/core_messages.hpp"
+#include "core/failover/lineage.hpp"
 
 namespace vswim::core {
 
@@ -71,11 +72,27 @@ struct ManualState {  // the replica's side
   Phase phase = Phase::idle;
   NodeId primary;
   bool takeover = false;  // of a forced one: without the log, if it gives no answer
+  Instant silent_at{};    // by then
   std::uint64_t attempt = 0;
   std::optional<HandOverOffer> offer;
   Instant limit = Instant::never();
   Instant next{}, ask_at{};                      // to look again, to ask again
   Instant arriving_until = Instant::long_ago();  // clients wait here for the promotion
+};
+
+struct SubstituteState {
+  Instant leaseless_since = Instant::never();
+  Instant served_since{}, served_at = Instant::long_ago();  // the shard, as this node saw it with a lease
+  int round = 0;                                            // of questions to the other members
+  bool is_needless = false;                                 // one of them has a lease, or would do it better
+  std::optional<ShardId> asked_kin, gives_way_to;
+  Instant gives_way_until = Instant::long_ago();
+  Instant next_round{}, next_ask_of_kin{}, next_withdrawal{};
+};
+
+struct Takeovers {
+  Lineage lineage;
+  std::uint64_t dropped_bytes = 0;  // of this node's replication stream, when it gave way
 };
 
 struct EndState {

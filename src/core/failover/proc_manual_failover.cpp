@@ -78,6 +78,12 @@ void catch_up(Machine& m) {
   if (m.every(look_interval, s.next)) m.out.report_wanted = true;
 }
 
+// Of TAKEOVER. Who has a lease, or had one a moment ago, has a majority that may still answer.
+bool majority_is_silent(const Machine& m) {
+  const auto since = m.substitute.leaseless_since;
+  return since != Instant::never() && m.due(m.manual.silent_at) && m.due(since + m.settings.lease_ttl);
+}
+
 // TAKEOVER at a node whose log has no answer to ask for: the primary, which has lost its lease, or whoever
 // was restarted since. It waits as long as a replica does for a majority that may be back.
 Reply outlive_the_others(Machine& m) {
@@ -92,7 +98,7 @@ Reply outlive_the_others(Machine& m) {
   m.manual.phase = Phase::forcing;
   m.manual.primary = m.view.self();
   m.manual.takeover = true;
-  m.manual.limit = m.now + attempt_limit + m.settings.lease_ttl * 2;
+  m.manual.silent_at = m.now + time_for_a_majority(m);
   m.note(NoteLevel::notice, "failover: a user says that the majority of this shard's voters is gone");
   return Reply::ok();
 }
@@ -102,9 +108,9 @@ void outlive(Machine& m) {
     m.note(NoteLevel::warning, "failover: the shard has a majority after all, nothing changed");
     return end(m);
   }
-  if (!m.due(m.manual.limit)) return;
+  if (!majority_is_silent(m)) return;
   end(m);
-  leave_with_slots(m);
+  leave_with_slots(m, true);
 }
 
 }  // namespace
@@ -134,6 +140,7 @@ Reply start_manual_failover(Machine& m, bool force, bool takeover) {
   s.phase = force ? Phase::forcing : Phase::asking;
   s.primary = named->node;
   s.takeover = takeover;
+  s.silent_at = m.now + time_for_a_majority(m);
   s.attempt = m.rng.next() >> 2;
   s.limit = m.now + attempt_limit + (takeover ? m.settings.lease_ttl * 2 : Duration{});
   m.note(NoteLevel::notice, force ? "failover: forced by a user, without asking the primary"
@@ -170,11 +177,11 @@ void step_manual_failover(Machine& m) {
       m.note(NoteLevel::warning, "failover: another node became primary meanwhile");
     return end(m);
   }
+  if (s.takeover && (majority_is_silent(m) || m.due(s.limit))) {
+    end(m);
+    return leave_with_slots(m, true);
+  }
   if (m.due(s.limit)) {
-    if (s.takeover) {
-      end(m);
-      return leave_with_slots(m);
-    }
     m.note(NoteLevel::warning, "failover: the manual failover timed out, nothing changed");
     return end(m);
   }

@@ -3,7 +3,8 @@
 // there stays a plain voter) and founds a shard of its own with its data, the heir, in whose log it claims
 // the slots above every claim it ever saw: a new epoch for the routing of everybody. Gossip tells whoever is
 // left of the old shard, or comes back after all: it serves nothing any more and becomes the heir's replica.
-// Who does not hear it, because nobody who knows can be reached, serves on, until the two meet.
+// Who does not hear it, because nobody who knows can be reached, serves on, until the two meet. Who gives way
+// tells what it drops. A substitute (proc_substitute.cpp) is founded and followed in the same way.
 #include <algorithm>
 
 #include "base/mutation.hpp"
@@ -22,11 +23,16 @@ bool has_to_wait(const Machine& m) {
          m.end.phase != EndState::Phase::idle || m.now < m.own_move.next_try;
 }
 
+std::int64_t unix_ms(const Machine& m, Instant at) { return (at + m.settings.wall_offset).ns / 1'000'000; }
+
 // Whoever of the old shard is there after all has heard of it, and stopped serving, before this node is
 // primary.
-void found_shard(Machine& m, const ShardId& old) {
-  const auto key = heir_key(old);
-  write_gossip(m, contract::Scope::global, {{key, m.view.own_shard().hex(), m.view.global().revision(key)}});
+void found_shard(Machine& m, const Founding& founding) {
+  const auto& own = m.view.own_shard();
+  contract::Batch batch{{founding_key(own), founding_text(founding), std::nullopt}};
+  const auto key = heir_key(founding.of);
+  if (founding.by_user) batch.push_back({key, own.hex(), m.view.global().revision(key)});
+  write_gossip(m, contract::Scope::global, std::move(batch));
   delay_bootstrap(m, m.settings.lease_ttl);
   SlotJob job;
   job.add = m.taken_slots;
@@ -34,27 +40,7 @@ void found_shard(Machine& m, const ShardId& old) {
   m.taken_slots.reset();
 }
 
-}  // namespace
-
-void leave_with_slots(Machine& m) {
-  m.taken_slots = m.log.slots().owned();
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
-    const auto owner = m.table.owner[slot];
-    if (owner != RoutingTable::unowned && owner == m.table.own_route) m.taken_slots.set(slot);
-  }
-  m.note(NoteLevel::warning,
-         "failover: TAKEOVER without a majority: this node founds a shard of its own with the " +
-             std::to_string(m.taken_slots.count()) +
-             " slots of the old one. What is left of that one is to follow; what only it has is lost");
-  stand_aside(m, move_node(m, contract::RemoveFromShard{{}, m.view.self()},
-                           [old = m.view.own_shard()](Machine& machine, const contract::Completed& done) {
-                             if (done.outcome == contract::Outcome::ok) return found_shard(machine, old);
-                             machine.note(NoteLevel::warning, "failover: TAKEOVER failed: " + done.text);
-                           },
-                           {}));
-}
-
-std::optional<ShardId> heir_of_own_shard(const Machine& m) {
+std::optional<ShardId> heir_by_a_user(const Machine& m) {
   constexpr int takeovers_max = 100;  // one after the other; a circle would be a peer's nonsense
   std::optional<ShardId> heir;
   for (int i = 0; VSWIM_RULE(heir) && i < takeovers_max; ++i) {
@@ -66,14 +52,103 @@ std::optional<ShardId> heir_of_own_shard(const Machine& m) {
   return std::nullopt;
 }
 
+// What this node has beyond the point where the two shards parted; absent: nothing that it knows of.
+std::optional<status::Event> loss_by_following(const Machine& m, const ShardId& heir) {
+  const auto* parting = m.takeovers.lineage.parting(m.view.own_shard(), heir);
+  if (parting == nullptr || m.engine.report.offset <= parting->offset) return std::nullopt;
+  status::Event event;
+  event.at_ms = unix_ms(m, m.now);
+  event.kind = status::EventKind::dropped;
+  event.nodes = {status::address_of(m, m.view.self())};
+  event.count = 1;
+  event.from = status::address_of(m, *m.view.primary_of(heir));
+  event.bytes = m.engine.report.offset - parting->offset;
+  event.since_ms = std::min(parting->since_ms, event.at_ms);
+  return event;
+}
+
+// The whole cluster hears it from one server: the primary, if that is there.
+void tell_loss(Machine& m, const ShardId& heir, const status::Event& event, bool to_all) {
+  m.takeovers.dropped_bytes += event.bytes;
+  m.note(NoteLevel::warning, status::event_text(event));
+  if (!to_all) return;
+  const auto key = status::dropped_key(heir);
+  write_gossip(m, contract::Scope::global,
+               {{key, status::encode_event(event), m.view.global().revision(key)}});
+}
+
+// The last one of a shard takes along what gossip says of it, unless later shards are related through it.
+void forget_shard(Machine& m, const ShardId& shard) {
+  contract::Batch batch;
+  for (const auto& key : {founding_key(shard), status::dropped_key(shard)}) {
+    const auto revision = m.view.global().revision(key);
+    if (revision && !m.takeovers.lineage.has_heirs(shard)) batch.push_back({key, std::nullopt, revision});
+  }
+  if (!batch.empty()) write_gossip(m, contract::Scope::global, std::move(batch));
+}
+
+}  // namespace
+
+Duration time_for_a_majority(const Machine& m) { return m.settings.lease_ttl + seconds(1); }
+
+void leave_with_slots(Machine& m, bool by_user) {
+  m.taken_slots = m.log.slots().owned();
+  for (std::size_t slot = 0; slot < slot_count; ++slot) {
+    const auto owner = m.table.owner[slot];
+    if (owner != RoutingTable::unowned && owner == m.table.own_route) m.taken_slots.set(slot);
+  }
+  const auto slots = "this node founds a shard of its own with the " + std::to_string(m.taken_slots.count()) +
+                     " slots of the old one. ";
+  m.note(NoteLevel::warning,
+         by_user ? "failover: TAKEOVER without a majority: " + slots +
+                       "What is left of that one is to follow; what only it has is lost"
+                 : "failover: no majority, and swim.serve-without-majority is set: " + slots +
+                       "If that one serves elsewhere, what is written here is dropped when they meet");
+  const auto& old = m.view.own_shard();
+  const Founding founding{old, m.engine.report.offset,
+                          unix_ms(m, std::min(m.now, m.substitute.leaseless_since)),
+                          m.view.primary_of(old) == m.view.self(), by_user};
+  stand_aside(m, move_node(m, contract::RemoveFromShard{{}, m.view.self()},
+                           [founding](Machine& machine, const contract::Completed& done) {
+                             if (done.outcome == contract::Outcome::ok) return found_shard(machine, founding);
+                             machine.note(NoteLevel::warning, "failover: TAKEOVER failed: " + done.text);
+                           },
+                           {}));
+}
+
+void note_founding(Machine& m, const contract::Register& reg) {
+  m.takeovers.lineage.apply(reg.key, reg.value);
+}
+
+void forget_foundings(Machine& m) { m.takeovers.lineage = {}; }
+
+std::optional<ShardId> heir_of_own_shard(const Machine& m) {
+  const auto heir = heir_by_a_user(m);
+  return heir ? heir : stronger_kin(m);
+}
+
 void follow_heir(Machine& m) {
   const auto heir = heir_of_own_shard(m);
   if (!heir) return;
-  on_lease_lost(m, "a user has founded another shard in place of this one");
-  if (has_to_wait(m) || !m.view.primary_of(*heir)) return;
-  m.note(NoteLevel::warning,
-         m.name_of(*heir) + " was founded in place of this one by CLUSTER FAILOVER TAKEOVER: following it");
-  move_by_itself(m, *heir);
+  const bool by_user = heir_by_a_user(m).has_value();
+  on_lease_lost(m, by_user ? "a user has founded another shard in place of this one"
+                           : "another shard serves in place of this one");
+  // Its founder names itself only while it is the only member.
+  const auto* published = m.view.shard(*heir);
+  if (has_to_wait(m) || published == nullptr || !published->primary || !m.view.primary_of(*heir)) return;
+  m.note(NoteLevel::warning, m.name_of(*heir) +
+                                 (by_user ? " was founded in place of this one by CLUSTER FAILOVER TAKEOVER"
+                                          : " serves in place of this one (swim.serve-without-majority)") +
+                                 ": following it");
+  const auto old = m.view.own_shard();
+  const auto& named = m.log.primaryship();
+  const auto* member = named ? m.view.member(named->node) : nullptr;
+  const bool to_all =
+      member == nullptr || member->id == m.view.self() || member->health != contract::Health::ok;
+  move_by_itself(m, *heir, [=, loss = loss_by_following(m, *heir), last = m.only_member()](Machine& machine) {
+    if (loss) tell_loss(machine, *heir, *loss, to_all);
+    if (last) forget_shard(machine, old);
+  });
 }
 
 }  // namespace vswim::core

@@ -34,17 +34,19 @@ bool may_move(const Machine& m) {
          m.now >= m.own_move.next_try;
 }
 
-void move_by_itself(Machine& m, const ShardId& shard) {
+void move_by_itself(Machine& m, const ShardId& shard, std::function<void(Machine&)> when_there) {
   const auto old = m.view.own_shard();
   const bool last = m.only_member();
   m.own_move.next_try = m.now + try_again;
-  stand_aside(m, move_node(m, contract::JoinShard{{}, shard},
-                           [=](Machine& machine, const contract::Completed& done) {
-                             if (last && done.outcome == contract::Outcome::ok)
-                               delete_shard_registers(machine, old);
-                             on_moved(machine, old, shard, done);
-                           },
-                           {}));
+  stand_aside(m,
+              move_node(m, contract::JoinShard{{}, shard},
+                        [=, then = std::move(when_there)](Machine& machine, const contract::Completed& done) {
+                          if (last && done.outcome == contract::Outcome::ok)
+                            delete_shard_registers(machine, old);
+                          on_moved(machine, old, shard, done);
+                          if (then && done.outcome == contract::Outcome::ok) then(machine);
+                        },
+                        {}));
 }
 
 void leave_by_itself(Machine& m) {

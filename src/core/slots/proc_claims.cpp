@@ -4,6 +4,7 @@
 // slots yield to a cluster that is joined.
 #include <algorithm>
 
+#include "core/failover/takeover.hpp"
 #include "core/machine.hpp"
 #include "core/slots/slot_batch.hpp"
 
@@ -113,7 +114,7 @@ void check_claims(Machine& m, bool routing_changed) {
 }
 
 void on_claim_question(Machine& m, const NodeId& from, const ClaimQuestion& question) {
-  if (!m.primary_here || question.shard != m.view.own_shard())
+  if (!m.primary_here || question.shard != m.view.own_shard() || !claims_count(m, from))
     return;  // no answer is better than a wrong one
   const auto& slots = m.log.slots();
   ClaimAnswer answer{question.shard, {}};
@@ -131,7 +132,7 @@ void on_claim_question(Machine& m, const NodeId& from, const ClaimQuestion& ques
 void on_claim_answer(Machine& m, const NodeId& from, const ClaimAnswer& answer) {
   const auto* sender = m.view.member(from);
   if (!m.primary_here || sender == nullptr || sender->shard != answer.shard) return;
-  if (answer.shard == m.view.own_shard()) return;
+  if (answer.shard == m.view.own_shard() || !claims_count(m, from)) return;
   SlotJob job, kept;
   for (const auto& claimed : answer.held) {
     for (std::uint32_t n = claimed.range.first; n <= claimed.range.last; ++n) {

@@ -33,18 +33,6 @@ const Node& contact(const Cluster& cluster) {
   return cluster.shards.front().nodes.front();
 }
 
-std::vector<const Node*> missing_voters(const Cluster& cluster, const Shard& shard) {
-  std::vector<const Node*> nodes;
-  const auto* word = shard.word();
-  for (const auto& voter : word == nullptr ? std::vector<Voter>{} : word->voters) {
-    const auto* node = voter.role == VoterRole::learner ? nullptr : cluster.find(voter.node);
-    // Of those who answer the leader knows; where there is none, whoever was asked.
-    const bool answers = voter.answers && (word->leads || cluster.hears(voter.node));
-    if (node != nullptr && !answers) nodes.push_back(node);
-  }
-  return nodes;
-}
-
 std::string at(const Node& node, const std::string& command) {
   const auto colon = node.address.rfind(':');
   return "valkey-cli -h " + node.address.substr(0, colon) + " -p " + node.address.substr(colon + 1) + " " +
@@ -142,25 +130,20 @@ std::string remedy_of_refusal(const Finding& finding) {
 
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
-  const auto alive =
-      std::ranges::find_if(shard.nodes, [](const Node& node) { return node.facts.has_value(); });
+  if (const auto waiting = waiting_of(cluster, finding)) {
+    std::vector<const Node*> awaited;
+    for (const auto& one : waiting->awaited) awaited.push_back(one.node);
+    return start_again(list(awaited, finding.cause == Cause::not_serving ? " and " : " or ")) +
+           (waiting->two_primaries ? "; only if you know that they are lost for good: "
+            : finding.cause == Cause::not_serving
+                ? "; or serve without the confirmed writes that may be there: "
+                : "; if it is lost for good, serve what the replica has: ") +
+           command_of(*waiting);
+  }
   switch (finding.cause) {
     case Cause::failing_over: return "takes about a second: look again";
     case Cause::writes_refused: return remedy_of_refusal(finding);
     case Cause::not_serving: return "wait if it has just started; its log says what it waits for";
-    case Cause::no_failover:
-    case Cause::no_recent_copy:
-      if (alive == shard.nodes.end()) break;
-      return start_again(list(finding.nodes, " or ")) +
-             "; if it is lost for good, serve what the replica has: " + at(*alive, "CLUSTER FAILOVER FORCE");
-    case Cause::no_majority:
-    case Cause::no_witness:
-    case Cause::too_few_voters: {
-      const auto missing = list(missing_voters(cluster, shard), " or ");
-      if (alive == shard.nodes.end() || missing.empty()) break;
-      return start_again(missing) +
-             "; only if you know that they are lost for good: " + at(*alive, "CLUSTER FAILOVER TAKEOVER");
-    }
     default: break;
   }
   if (finding.nodes.empty()) return "look at the logs of its servers";
@@ -285,6 +268,8 @@ std::string remedy_of_unowned(const Cluster& cluster) {
 }
 
 }  // namespace
+
+std::string command_of(const Waiting& waiting) { return at(*waiting.survivor, waiting.command); }
 
 std::string slots_shown(const SlotSet& slots) {
   constexpr std::size_t ranges_max = 4;

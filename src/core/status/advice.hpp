@@ -4,11 +4,13 @@
 #include <string>
 
 #include "core/status/verdict.hpp"
+#include "core/status/waiting.hpp"
 
 namespace vswim::core::status {
 
 std::string summary(const Cluster& cluster, const Verdict& verdict);  // one line
 std::string what(const Cluster& cluster, const Finding& finding);     // one sentence
+std::string command_of(const Waiting& waiting);                       // to paste
 std::string remedy(const Cluster& cluster, const Finding& finding);   // one sentence, or a command
 std::string shard_name(const Cluster& cluster, const Shard& shard);   // "shard 2 (slots 5461-10922)"
 std::string slots_shown(const SlotSet& slots);

@@ -30,6 +30,13 @@ struct Move {  // slots on their way out of a shard
   friend bool operator==(const Move&, const Move&) = default;
 };
 
+struct Seen {  // another member or voter, by a node that does not serve
+  NodeId node;
+  std::optional<std::uint64_t> silent_ms;  // none: not heard since the start
+  std::optional<std::uint64_t> offset;     // as it last gossiped
+  friend bool operator==(const Seen&, const Seen&) = default;
+};
+
 struct Facts {  // what a node says of itself, and of its shard's log as it sees that
   std::uint64_t offset = 0;
   std::uint64_t lease_ms = 0;  // 0: it has none
@@ -45,6 +52,11 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   std::vector<Move> moves;
   std::vector<NodeId> lacks_tcp, lacks_udp;  // nodes that it reaches by the other protocol only
   SlotSet keeps;                             // as a primary: slots that nobody has, and whose keys are here
+  std::uint64_t keys = 0;
+  std::vector<Seen> seen;
+  std::vector<NodeId> awaits;  // as a primary that has restarted: who may have confirmed writes
+  std::uint64_t fitness = 0;   // to substitute for its shard (failover/proc_substitute.cpp); 0: it does not
+  bool gives_way = false;      // its shard would, to a substitute
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 
@@ -66,6 +78,7 @@ struct Shard {
   std::vector<Node> nodes;  // the primary first, if there is one
   bool has_primary = false;
   std::optional<Event> failover;  // the last one
+  std::optional<Event> dropped;   // the last writes that a server lost when it gave way to this shard
 
   const Node* primary() const { return has_primary ? &nodes.front() : nullptr; }
   // Who knows most of the shard's log: its leader, else its primary, else anybody who answered.

@@ -12,9 +12,9 @@ namespace vswim::core::status {
 
 namespace {
 
-constexpr std::array<const char*, 11> names = {"started",     "joined",   "forgotten", "failed",
+constexpr std::array<const char*, 12> names = {"started",     "joined",   "forgotten", "failed",
                                                "back",        "failover", "slots",     "lease-lost",
-                                               "no-majority", "majority", "witness"};
+                                               "no-majority", "majority", "witness",   "dropped"};
 constexpr std::size_t nodes_max = 8;  // of an event
 constexpr std::size_t text_bytes_max = 4'096;
 constexpr std::int64_t goes_on_ms = 5'000, moves_on_ms = 600'000;
@@ -89,6 +89,8 @@ bool take_field(Event& event, std::string_view name, std::string_view value) {
   };
   if (name == "at") return number(event.at_ms);
   if (name == "took") return number(event.took_ms);
+  if (name == "bytes") return number(event.bytes);
+  if (name == "since") return number(event.since_ms);
   if (name == "count") return number(event.count);
   if (name == "from") return text(event.from);
   if (name == "slots") return text(event.slots);
@@ -142,6 +144,9 @@ std::string event_text(const Event& event) {
     case EventKind::witness:
       return event.nodes.empty() ? "the shard of " + event.from + " has no witness any more"
                                  : "the shard of " + event.from + " has " + who + " as witness";
+    case EventKind::dropped:
+      return who + " gave way to " + event.from + " and dropped " + std::to_string(event.bytes) +
+             " bytes of writes, from about " + time_text(event.since_ms) + " to " + time_text(event.at_ms);
   }
   return "";
 }
@@ -161,6 +166,8 @@ std::string encode_event(const Event& event) {
   add("cause", cause);
   add("slots", event.slots);
   add("took", event.took_ms == 0 ? "" : std::to_string(event.took_ms));
+  add("bytes", event.bytes == 0 ? "" : std::to_string(event.bytes));
+  add("since", event.since_ms <= 0 ? "" : std::to_string(event.since_ms));
   return text;
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/commands/views.hpp"
+#include "core/failover/takeover.hpp"
 #include "core/formation/places.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
@@ -68,6 +69,22 @@ std::vector<NodeId> ids_of(std::string_view text) {
   return ids;
 }
 
+std::vector<Seen> last_seen(const Machine& m, const std::vector<Voter>& voters) {
+  const auto& members = m.view.members_of(m.view.own_shard());
+  std::set<NodeId> nodes(members.begin(), members.end());
+  for (const auto& voter : voters) nodes.insert(voter.node);
+  std::vector<Seen> all;
+  for (const auto& node : nodes) {
+    const auto* member = m.view.member(node);
+    if (member == nullptr || node == m.view.self()) continue;
+    auto& seen = all.emplace_back(Seen{node, {}, {}});
+    if (member->heard_at != Instant{})
+      seen.silent_ms = static_cast<std::uint64_t>((m.now - std::min(m.now, member->heard_at)).ms());
+    if (const auto told = m.view.offset(node)) seen.offset = told->offset;
+  }
+  return all;
+}
+
 }  // namespace
 
 bool is_deaf(const Machine& m) { return provider_field(m, "swim_not_reached_by_udp") == m.view.self().hex(); }
@@ -108,6 +125,13 @@ Facts own_facts(const Machine& m) {
   for (const auto& id : m.view.members_of(m.view.own_shard())) {
     if (const auto offset = m.view.offset(id); offset && offset->may_stand) facts.heirs.push_back(id);
   }
+  facts.keys = report.keys;
+  if (!facts.serves) facts.seen = last_seen(m, facts.voters);
+  for (const auto& id : m.restart.asking ? have_confirmed(m) : std::set<NodeId>{}) {
+    if (!m.restart.answers.contains(id)) facts.awaits.push_back(id);
+  }
+  facts.fitness = fitness_to_substitute(m);
+  facts.gives_way = !went_on(m);
   facts.moves = own_moves(m);
   facts.lacks_tcp = ids_of(provider_field(m, "swim_not_reached_by_tcp"));
   facts.lacks_udp = ids_of(provider_field(m, "swim_not_reached_by_udp"));
@@ -152,6 +176,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });
     if (const auto* last = m.view.global().value(failover_key(id))) shard.failover = decode_event(*last);
+    if (const auto* last = m.view.global().value(dropped_key(id))) shard.dropped = decode_event(*last);
     cluster.shards.push_back(std::move(shard));
   }
   std::ranges::stable_sort(cluster.shards, {}, [&](const Shard& shard) {

@@ -5,6 +5,7 @@
 #include "base/overloaded.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
+#include "core/failover/takeover.hpp"
 #include "core/machine.hpp"
 
 namespace vswim::core::status {
@@ -160,6 +161,8 @@ void on_message(Machine& m, const NodeId& from, const Message& message) {
                         },
                         [&](const Answer& answer) {
                           const auto* facts = std::get_if<Facts>(&answer.told);
+                          if (facts != nullptr && answer.number == of_a_substitute)
+                            return on_substitute_answer(m, from, *facts);
                           auto& asking = facts != nullptr ? m.status.facts_asked : m.status.events_asked;
                           if (answer.number != asking.number || asking.lacking.erase(from) == 0) return;
                           if (facts != nullptr) {

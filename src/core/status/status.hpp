@@ -74,6 +74,7 @@ void watch_primary(Machine& m);  // when rights are up to date
 // A gossip register of each shard, beside those that publish.cpp knows: how it last got its primary.
 std::string failover_key(const ShardId& shard);
 std::optional<std::string> failover_value(const Machine& m);
+std::string dropped_key(const ShardId& shard);  // another one, of Shard::dropped
 
 // ---- gather.cpp
 std::string address_of(const Machine& m, const NodeId& node);  // as clients reach it

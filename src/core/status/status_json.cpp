@@ -28,6 +28,8 @@ std::string event_json(const Event& event) {
   if (!event.cause.empty()) json.text("cause", event.cause);
   if (!event.slots.empty()) json.text("slots", event.slots);
   if (event.kind == EventKind::failover) json.number("outage_ms", static_cast<std::int64_t>(event.took_ms));
+  if (event.kind == EventKind::dropped)
+    json.number("bytes", static_cast<std::int64_t>(event.bytes)).number("since_ms", event.since_ms);
   return json.text("text", event_text(event)).done();
 }
 
@@ -49,6 +51,7 @@ std::string node_json(const Shard& shard, const Node& node) {
   const auto& facts = *node.facts;
   json.number("lease_ms", static_cast<std::int64_t>(facts.lease_ms)).flag("loading", facts.loading);
   json.number("offset", static_cast<std::int64_t>(facts.offset));
+  json.number("keys", static_cast<std::int64_t>(facts.keys));
   const bool refuses = facts.refuses_writes || !facts.refusal.empty();
   if (primary) return json.flag("serves", facts.serves).flag("refuses_writes", refuses).done();
   json.flag("in_sync", facts.in_sync).flag("full_sync", facts.syncing);
@@ -91,7 +94,27 @@ std::string shard_json(const Cluster& cluster, const Shard& shard) {
   json.raw("voters", array_of(facts.voters, [&](const Voter& voter) { return voter_json(cluster, voter); }));
   json.raw("moves", array_of(facts.moves, [&](const Move& move) { return move_json(cluster, move); }));
   json.raw("last_failover", shard.failover ? event_json(*shard.failover) : "null");
+  json.raw("last_dropped", shard.dropped ? event_json(*shard.dropped) : "null");
   return json.done();
+}
+
+std::string number_or_null(const std::optional<std::uint64_t>& number) {
+  return number ? std::to_string(*number) : "null";
+}
+
+std::string awaited_json(const Cluster& cluster, const Awaited& awaited) {
+  JsonObject json;
+  json.text("address", awaited.node->address).text("id", awaited.node->id.hex());
+  json.flag("only_votes", awaited.only_votes).raw("offset", number_or_null(awaited.offset));
+  if (!awaited.silent_ms) return json.raw("last_seen_ms", "null").done();
+  return json.number("last_seen_ms", cluster.at_ms - static_cast<std::int64_t>(*awaited.silent_ms)).done();
+}
+
+std::string waiting_json(const Cluster& cluster, const Waiting& waiting) {
+  JsonObject json;
+  json.raw("for", array_of(waiting.awaited, [&](const Awaited& one) { return awaited_json(cluster, one); }));
+  json.text("survivor", waiting.survivor->address).text("command", command_of(waiting));
+  return json.raw("lost_bytes", number_or_null(waiting.lost_bytes)).text("cost", cost_text(waiting)).done();
 }
 
 std::string finding_json(const Cluster& cluster, const Finding& finding) {
@@ -100,6 +123,7 @@ std::string finding_json(const Cluster& cluster, const Finding& finding) {
   json.raw("shards", array_of(finding.shards, [](const Shard* shard) { return quoted(shard->id.hex()); }));
   json.raw("nodes", array_of(finding.nodes, [](const Node* node) { return quoted(node->address); }));
   if (!finding.place.empty()) json.text("place", finding.place);
+  if (const auto waiting = waiting_of(cluster, finding)) json.raw("waits", waiting_json(cluster, *waiting));
   return json.text("text", what(cluster, finding)).text("remedy", remedy(cluster, finding)).done();
 }
 

@@ -26,7 +26,8 @@ constexpr std::array flags = {Flag{"serves", &Facts::serves},
                               Flag{"syncing", &Facts::syncing},
                               Flag{"leads", &Facts::leads},
                               Flag{"majority", &Facts::majority},
-                              Flag{"refuses-writes", &Facts::refuses_writes}};
+                              Flag{"refuses-writes", &Facts::refuses_writes},
+                              Flag{"gives-way", &Facts::gives_way}};
 
 template <class Items, class Text>
 std::string joined(const Items& items, char separator, const Text& text) {
@@ -60,6 +61,13 @@ std::string facts_text(const Facts& facts) {
   add("lacks-tcp", joined(facts.lacks_tcp, ',', hex));
   add("lacks-udp", joined(facts.lacks_udp, ',', hex));
   add("keeps", slots_text(facts.keeps, slot_ranges_max));
+  add("keys", facts.keys == 0 ? "" : std::to_string(facts.keys));
+  add("fitness", facts.fitness == 0 ? "" : std::to_string(facts.fitness));
+  add("awaits", joined(facts.awaits, ',', hex));
+  add("seen", joined(facts.seen, ',', [](const Seen& seen) {
+        const auto known = [](const auto& number) { return number ? std::to_string(*number) : "-"; };
+        return seen.node.hex() + ":" + known(seen.silent_ms) + ":" + known(seen.offset);
+      }));
   return text;
 }
 
@@ -69,6 +77,13 @@ std::optional<Voter> parse_voter(std::string_view text) {
   const auto role = node ? std::ranges::find(roles, parts[1]) : roles.end();
   if (role == roles.end()) return std::nullopt;
   return Voter{*node, static_cast<VoterRole>(role - roles.begin()), parts[2] == "answers"};
+}
+
+std::optional<Seen> parse_seen(std::string_view text) {
+  const auto parts = split(text, ':');
+  const auto node = parts.size() >= 3 ? NodeId::parse(parts[0]) : std::nullopt;
+  if (!node) return std::nullopt;
+  return Seen{*node, parse_number(parts[1], number_max), parse_number(parts[2], number_max)};
 }
 
 std::optional<Move> parse_move(std::string_view text) {
@@ -108,10 +123,14 @@ bool take_field(Facts& facts, std::string_view name, std::string_view value) {
   if (name == "outage") return word(facts.outage);
   if (name == "offset") return number(facts.offset);
   if (name == "lease") return number(facts.lease_ms);
+  if (name == "keys") return number(facts.keys);
+  if (name == "fitness") return number(facts.fitness);
+  if (name == "seen") return take_list(facts.seen, value, ',', parse_seen);
   if (name == "voters") return take_list(facts.voters, value, ',', parse_voter);
   const auto ids = [&](std::vector<NodeId>& to) {
     return take_list(to, value, ',', [](auto text) { return NodeId::parse(text); });
   };
+  if (name == "awaits") return ids(facts.awaits);
   if (name == "heirs") return ids(facts.heirs);
   if (name == "lacks-tcp") return ids(facts.lacks_tcp);
   if (name == "lacks-udp") return ids(facts.lacks_udp);

@@ -15,6 +15,8 @@
 
 namespace vswim::core::status {
 
+constexpr std::uint64_t of_a_substitute = 0;  // the number of questions that no client has asked
+
 struct Question {
   std::uint64_t number = 0;
   bool events = false;  // of the shard that only its members know; else Facts

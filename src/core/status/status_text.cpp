@@ -85,6 +85,16 @@ void add_shard(std::string& text, const Cluster& cluster, const Shard& shard, st
   }
   if (shard.failover)
     text += "  last failover " + time_text(shard.failover->at_ms) + ": " + event_text(*shard.failover) + "\n";
+  if (shard.dropped) text += "  last dropped: " + event_text(*shard.dropped) + "\n";
+}
+
+void add_finding(std::string& text, const Cluster& cluster, const Finding& finding) {
+  text += "\n- " + what(cluster, finding) + ".\n  " + remedy(cluster, finding) + "\n";
+  const auto waiting = waiting_of(cluster, finding);
+  if (!waiting) return;
+  text += "  what that costs: " + cost_text(*waiting) + ".\n";
+  for (const auto& awaited : waiting->awaited)
+    text += "  waits for " + awaited_text(cluster, *waiting, awaited) + "\n";
 }
 
 std::string others_may_fail(const Cluster& cluster, const Verdict& verdict) {
@@ -114,8 +124,7 @@ std::string status_text(const Cluster& cluster) {
   auto text = summary(cluster, verdict) + "\n";
   if (!cluster.asked)
     text += "Nobody was asked: a transaction or a script cannot wait. This is what gossip tells.\n";
-  for (const auto& finding : verdict.findings)
-    text += "\n- " + what(cluster, finding) + ".\n  " + remedy(cluster, finding) + "\n";
+  for (const auto& finding : verdict.findings) add_finding(text, cluster, finding);
   if (cluster.clear_bus)
     text +=
         "\n- the cluster bus is in clear text, although tls-cluster is yes.\n  give every node the same "

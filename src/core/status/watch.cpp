@@ -135,6 +135,8 @@ void note_provider(Machine& m, const contract::ProviderStatus& next) {
 
 std::string failover_key(const ShardId& shard) { return "shard:" + shard.hex() + ":failover"; }
 
+std::string dropped_key(const ShardId& shard) { return "dropped:" + shard.hex(); }
+
 std::optional<std::string> failover_value(const Machine& m) {
   if (m.status.failover) return encode_event(*m.status.failover);
   const auto* present = m.view.global().value(failover_key(m.view.own_shard()));
@@ -147,8 +149,10 @@ void note_register(Machine& m, const contract::Register& reg) {
       of && m.view.info(of->node) != nullptr) {
     remember_address(m, of->node);
   }
-  if (!reg.value || !reg.key.ends_with(":failover")) return;
-  if (auto event = decode_event(*reg.value); event && event->kind == EventKind::failover)
+  const bool dropped = reg.key.starts_with("dropped:");
+  if (!reg.value || !(dropped || reg.key.ends_with(":failover"))) return;
+  if (auto event = decode_event(*reg.value);
+      event && event->kind == (dropped ? EventKind::dropped : EventKind::failover))
     m.status.events.add(std::move(*event));
 }
 

@@ -23,6 +23,7 @@ struct OwnSettings {
   std::int64_t migration_bytes_per_second = 0, shards = 0, replicas = 0;
   std::int64_t min_sync_replicas = 0;
   bool sync_shortage_refuses = false;
+  bool serve_without_majority = false;
   bool rebalance = false;
   bool keeper = false;
   bool slots = false, arbiter = false;
@@ -103,6 +104,10 @@ inline constexpr Setting own_settings[] = {
      "replies wait until so many replicas [have the data](applications.md#replies-that-survive-a-failover)"},
     {"sync-shortage-refuses", YesNoSetting{&OwnSettings::sync_shortage_refuses, true}, Changed::by_config_set,
      "with fewer replicas than that: refuse writes (NOREPLICAS), or go on with those that are there"},
+    {"serve-without-majority", YesNoSetting{&OwnSettings::serve_without_majority, false},
+     Changed::by_config_set,
+     "a shard that has lost most of its voters [goes on](recovering.md#wait-or-serve), and writes may be "
+     "dropped; no: it waits"},
     {"core-stall-limit-ms", NumberSetting{&OwnSettings::core_stall_limit_ms, 10'000, 100, 3'600'000},
      Changed::by_restart,
      "a command may keep the server busy for so long; then its client is disconnected and a replica takes "

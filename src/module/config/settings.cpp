@@ -90,6 +90,7 @@ core::Settings Settings::for_core() const {
   settings.tells_link = settings.names_keys = settings.takes_wishes = true;
   settings.clear_bus = server_.yes("tls-cluster") && own.secrets.empty();
   settings.migration_bytes_per_second = own.migration_bytes_per_second;
+  settings.serve_without_majority = own.serve_without_majority;
   settings.shards = own.shards;
   settings.replicas = own.replicas;
   settings.rebalance = own.rebalance;

@@ -37,6 +37,8 @@ constexpr Term terms[] = {
      }},
     {{"advise witnesses", "Cores tell who had better not be a witness, as they do in servers"},
      [](Setting& setting, const Words&) { setting.world.advises_witnesses = true; }},
+    {{"serve without majority", "every node has swim.serve-without-majority"},
+     [](Setting& setting, const Words&) { setting.world.serve_without_majority = true; }},
     {{"confirm writes", "clients want to hear of a write when no failover can lose it"},
      [](Setting& setting, const Words&) { setting.world.confirms = true; }},
     {{"confirm replicated writes", "and never of one that only the primary has"},

@@ -292,6 +292,69 @@ TEST_CASE("who hears from few others may itself be cut off, and is told nothing 
   CHECK(advice.ends_with("-h 10.0.0.11 -p 6379 CLUSTER FAILOVER TAKEOVER"));  // never at who does not answer
 }
 
+TEST_CASE("a shard without a majority says for whom it waits, and what going on costs") {
+  auto cluster = healthy();
+  cluster.at_ms = 60'000;
+  fail(cluster, 0, 0);
+  fail(cluster, 1, 1);
+  auto& facts = *cluster.shards[0].nodes[1].facts;
+  facts.offset = 700;
+  facts.keys = 5;
+  facts.seen = {{cluster.shards[0].nodes[0].id, 12'000, 1'000}, {cluster.shards[1].nodes[1].id, {}, {}}};
+  const auto text = status_text(cluster);
+  CAPTURE(text);
+  for (const auto* part :
+       {"-h 10.0.0.11 -p 6379 CLUSTER FAILOVER TAKEOVER\n", "10.0.0.11:6379 goes on with its 5 keys",
+        "lost: 300 bytes of writes", "both sides take writes",
+        "10.0.0.1:6379, last seen 1970-01-01 00:00:48.000 (12 s ago), at offset 1000: 300 bytes more",
+        "10.0.0.12:6379, not seen since the others started: it only votes"})
+    CHECK(text.find(part) != std::string::npos);
+  CHECK(status_json(cluster).find("\"lost_bytes\":300") != std::string::npos);
+  facts.offset = 0;  // as after loading an append-only file
+  CHECK(status_json(cluster).find("\"lost_bytes\":null") != std::string::npos);
+}
+
+TEST_CASE("FORCE is advised at the replica that has most, or at a primary that waits for confirmed writes") {
+  auto cluster = healthy();
+  auto& nodes = cluster.shards[0].nodes;
+  nodes[0].facts->serves = false;
+  CHECK_FALSE(waiting_of(cluster, judge(cluster).findings.front()));
+  nodes[0].facts->awaits = {nodes[1].id};
+  auto waiting = waiting_of(cluster, judge(cluster).findings.front());
+  REQUIRE(waiting);
+  CHECK(waiting->awaited.front().node == &nodes[1]);
+  CHECK(command_of(*waiting) == "valkey-cli -h 10.0.0.1 -p 6379 CLUSTER FAILOVER FORCE");
+
+  nodes[1].facts->heirs.clear();
+  nodes.push_back(nodes[1]);
+  nodes[2].id = Rng(9).id<NodeId>();
+  nodes[2].facts->offset = 1;
+  fail(cluster, 0, 0);
+  waiting = waiting_of(cluster, judge(cluster).findings.front());
+  REQUIRE(waiting);
+  CHECK(waiting->awaited.front().node == &nodes.front());
+  CHECK(waiting->survivor == &nodes[2]);
+  CHECK_FALSE(waiting->two_primaries);
+}
+
+TEST_CASE("whom a node has seen, and what was dropped, reach other nodes as they were told") {
+  Rng rng(1);
+  Facts facts;
+  facts.keys = 3;
+  facts.fitness = 2;
+  facts.gives_way = true;
+  facts.awaits = {rng.id<NodeId>()};
+  facts.seen = {{rng.id<NodeId>(), 0, {}}, {rng.id<NodeId>(), {}, 9}};
+  const auto message = decode_status(encode_status(Answer{of_a_substitute, facts}));
+  REQUIRE(message);
+  CHECK(std::get<Facts>(std::get<Answer>(*message).told) == facts);
+  Event event;
+  event.kind = EventKind::dropped;
+  event.bytes = 42;
+  event.since_ms = 5;
+  CHECK(decode_event(encode_event(event)) == event);
+}
+
 TEST_CASE("who does not answer makes a shard unsure, not down") {
   auto cluster = healthy();
   for (auto& node : cluster.shards[0].nodes) node.facts.reset();

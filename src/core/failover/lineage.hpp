@@ -1,0 +1,52 @@
+// Shards that were founded in place of others, as gossip tells it, and how any two of them are related. Pure.
+//
+//   global   takeover:<new shard>   of=<old shard> offset=<number> since=<Unix ms> primary=<0|1> user=<0|1>
+//
+// One that a server founded by itself (swim.serve-without-majority) is a substitute. Substitutes form a tree under the shard
+// that was there first; one that a user founded is in no tree, since it always wins.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.hpp"
+
+namespace vswim::core {
+
+struct Founding {
+  ShardId of;                 // in whose place
+  std::uint64_t offset = 0;   // what the founder had of that one's replication stream
+  std::int64_t since_ms = 0;  // Unix time: it had no lease from then on; only printed
+  bool was_primary = false;
+  bool by_user = false;
+  friend bool operator==(const Founding&, const Founding&) = default;
+};
+
+std::string founding_key(const ShardId& shard);
+std::string founding_text(const Founding& founding);
+
+// What another shard is to this one. Of rivals neither substitutes for the other: all rank them alike.
+enum class Kin : std::uint8_t { none, ancestor, descendant, better_rival, worse_rival };
+
+class Lineage {
+ public:
+  // Any register of the global gossip. A text that is not understood counts as absent.
+  void apply(std::string_view key, const std::optional<std::string>& value);
+  const Founding* founding(const ShardId& shard) const;
+  bool has_heirs(const ShardId& shard) const;
+  Kin kin(const ShardId& own, const ShardId& other) const;
+  std::map<ShardId, Kin> kin_of(const ShardId& own) const;  // all that are any
+  // The founding by which the data of the two went different ways; null: none is known.
+  const Founding* parting(const ShardId& a, const ShardId& b) const;
+
+ private:
+  std::vector<ShardId> path(const ShardId& shard, bool through_users) const;  // from the first shard to this
+
+  std::map<ShardId, Founding> foundings_;
+};
+
+}  // namespace vswim::core

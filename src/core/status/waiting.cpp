@@ -1,0 +1,135 @@
+#include "core/status/waiting.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+namespace vswim::core::status {
+
+namespace {
+
+// As a substitute is chosen: the primary, unless it has come back with nothing; else who has most.
+const Node* best_survivor(const Shard& shard, bool primary_too) {
+  const auto rank = [&](const Node& node) {
+    return std::tuple(node.facts->keys > 0, &node == shard.primary(), node.facts->offset);
+  };
+  const Node* best = nullptr;
+  for (const auto& node : shard.nodes) {
+    if (!node.facts || node.arbiter || (!primary_too && &node == shard.primary())) continue;
+    if (best == nullptr || rank(node) > rank(*best)) best = &node;
+  }
+  return best;
+}
+
+// The newest that any member of the shard knows.
+Awaited last_seen(const Shard& shard, const Node& node) {
+  const bool member = std::ranges::find(shard.nodes, node.id, &Node::id) != shard.nodes.end();
+  Awaited awaited{&node, !member || node.arbiter, {}, {}};
+  for (const auto& teller : shard.nodes) {
+    if (!teller.facts) continue;
+    const auto seen = std::ranges::find(teller.facts->seen, node.id, &Seen::node);
+    if (seen == teller.facts->seen.end()) continue;
+    if (seen->silent_ms && (!awaited.silent_ms || seen->silent_ms < awaited.silent_ms))
+      awaited.silent_ms = seen->silent_ms;
+    awaited.offset = std::max(awaited.offset, seen->offset);
+  }
+  return awaited;
+}
+
+// A server that has loaded an append-only file may have keys and no offset.
+bool can_compare(const Waiting& waiting, const Awaited& awaited) {
+  const auto& facts = *waiting.survivor->facts;
+  return awaited.offset && (facts.offset > 0 || facts.keys == 0);
+}
+
+std::uint64_t lead_of(const Waiting& waiting, const Awaited& awaited) {
+  return *awaited.offset - std::min(*awaited.offset, waiting.survivor->facts->offset);
+}
+
+}  // namespace
+
+std::vector<const Node*> missing_voters(const Cluster& cluster, const Shard& shard) {
+  std::vector<const Node*> nodes;
+  const auto* word = shard.word();
+  for (const auto& voter : word == nullptr ? std::vector<Voter>{} : word->voters) {
+    const auto* node = voter.role == VoterRole::learner ? nullptr : cluster.find(voter.node);
+    // Of those who answer the leader knows; without one that has a majority, whoever was asked.
+    const bool answers = voter.answers && ((word->leads && word->majority) || cluster.hears(voter.node));
+    if (node != nullptr && !answers) nodes.push_back(node);
+  }
+  return nodes;
+}
+
+std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding) {
+  if (finding.level != Level::down || finding.shards.empty()) return std::nullopt;
+  const auto& shard = *finding.shards.front();
+  Waiting waiting;
+  waiting.command = "CLUSTER FAILOVER FORCE";
+  std::vector<const Node*> nodes;
+  switch (finding.cause) {
+    case Cause::no_majority:
+    case Cause::no_witness:
+    case Cause::too_few_voters:
+      nodes = missing_voters(cluster, shard);
+      waiting.survivor = best_survivor(shard, true);
+      waiting.command = "CLUSTER FAILOVER TAKEOVER";
+      waiting.two_primaries = true;
+      break;
+    case Cause::no_failover:
+    case Cause::no_recent_copy:
+      nodes = finding.nodes;
+      waiting.survivor = best_survivor(shard, false);
+      break;
+    case Cause::not_serving:
+      waiting.survivor = shard.primary();
+      for (const auto& id : waiting.survivor->facts->awaits) {
+        if (const auto* node = cluster.find(id)) nodes.push_back(node);
+      }
+      break;
+    default: break;
+  }
+  if (nodes.empty() || waiting.survivor == nullptr) return std::nullopt;
+  waiting.lost_bytes = 0;
+  for (const auto* node : nodes) {
+    const auto& awaited = waiting.awaited.emplace_back(last_seen(shard, *node));
+    if (awaited.only_votes || !waiting.lost_bytes) continue;
+    waiting.lost_bytes = can_compare(waiting, awaited)
+                             ? std::optional(std::max(*waiting.lost_bytes, lead_of(waiting, awaited)))
+                             : std::nullopt;
+  }
+  return waiting;
+}
+
+std::string awaited_text(const Cluster& cluster, const Waiting& waiting, const Awaited& awaited) {
+  auto text = awaited.node->address;
+  if (awaited.silent_ms) {
+    text += ", last seen " + time_text(cluster.at_ms - static_cast<std::int64_t>(*awaited.silent_ms)) + " (" +
+            std::to_string(*awaited.silent_ms / 1'000) + " s ago)";
+  } else {
+    text += ", not seen since the others started";
+  }
+  if (awaited.only_votes) return text + ": it only votes";
+  if (!awaited.offset) return text + ": nobody knows how much data it has";
+  text += ", at offset " + std::to_string(*awaited.offset);
+  if (!can_compare(waiting, awaited)) return text;
+  const auto lead = lead_of(waiting, awaited);
+  return text + ": " + (lead == 0 ? "no" : std::to_string(lead) + " bytes") + " more than " +
+         waiting.survivor->address;
+}
+
+std::string cost_text(const Waiting& waiting) {
+  const auto& facts = *waiting.survivor->facts;
+  auto text = waiting.survivor->address + " goes on with its " + std::to_string(facts.keys) +
+              (facts.keys == 1 ? " key" : " keys") + ", at offset " + std::to_string(facts.offset) + ". ";
+  if (std::ranges::all_of(waiting.awaited, &Awaited::only_votes))
+    return text + "Those that it waits for have no data";
+  text += "What only the others have is lost: ";
+  text += !waiting.lost_bytes ? "nobody knows how much that is"
+          : *waiting.lost_bytes == 0
+              ? "whatever they took after they last told their offset"
+              : std::to_string(*waiting.lost_bytes) + " bytes of writes, and whatever they took since";
+  if (waiting.two_primaries)
+    text += ". If they are only cut off, both sides take writes until they meet, and theirs are dropped";
+  return text;
+}
+
+}  // namespace vswim::core::status
