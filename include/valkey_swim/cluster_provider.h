@@ -186,6 +186,8 @@ typedef struct vswim_witness_cost { /* ours, see witness_costs */
   size_t struct_bytes;
   char node_id[VSWIM_ID_SIZE + 1];
   uint8_t cost; /* the node with the least is preferred; 0 for nodes that are not named */
+  /* The same number for nodes that may fail together, those of the own shard too; 0: none. */
+  uint64_t zone;
 } vswim_witness_cost;
 
 typedef struct vswim_reset { /* ours: the namespace was replaced (a join, a leave): forget its registers */

@@ -103,6 +103,7 @@ struct ResumeLease {
 struct WitnessCost {  // what speaks against a node as witness of this node's shard; 0 for who is not named
   NodeId node;
   std::uint8_t cost = 0;
+  std::uint64_t zone = 0;  // the same for nodes that fail together, the shard's own too; 0: none
   friend bool operator==(const WitnessCost&, const WitnessCost&) = default;
 };
 struct WitnessCosts {  // instead of those before; advice, without effect on safety

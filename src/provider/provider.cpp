@@ -168,7 +168,7 @@ void Provider::State::submit(Instant now, const contract::Operation& operation) 
                  [&](const contract::ResumeLease&) { resume_seats(now); },
                  [&](const contract::WitnessCosts& advice) {
                    witness_costs.clear();
-                   for (const auto& [node, cost] : advice.costs) witness_costs[node] = cost;
+                   for (const auto& cost : advice.costs) witness_costs[cost.node] = cost;
                    view_dirty = true;
                  },
                  [&](const contract::SendToCore& message) { send_to_core(message); },

@@ -207,7 +207,7 @@ struct Provider::State {
   std::map<NodeId, PeerLeaseState> peer_leases;  // of my shard's members, as its leader has proven
   std::uint64_t shown_digest = 0;                // of the membership that Core knows
   Instant shown_at = Instant::long_ago();
-  std::unordered_map<NodeId, std::uint8_t> witness_costs;  // by Core's word
+  std::unordered_map<NodeId, contract::WitnessCost> witness_costs;  // by Core's word
   std::optional<ShownStatus> last_status;
   LastWords last_words;
   std::optional<StandIn> stand_in;

@@ -5,6 +5,7 @@
 
 #include "base/hash.hpp"
 #include "provider/state.hpp"
+#include "provider/witness_candidates.hpp"
 #include "shard_log/quorum.hpp"
 
 namespace vswim::provider {
@@ -159,16 +160,16 @@ std::vector<NodeId> Provider::State::shard_members(const ShardId& shard) const {
   return nodes;
 }
 
-// Witnesses come from other shards, another machine preferred, then whom Core has least against, by
-// rendezvous hash so that the load spreads and few move.
+// Witnesses come from other shards. The leader chooses them (shard_log/voter_choice.hpp) by where all stand.
 void Provider::State::refresh_policies(Instant now, const std::vector<swim::MemberView>& views) {
-  struct Candidate {
-    bool lacks_streams = false;
-    bool same_machine = false;
-    std::uint8_t cost = 0;
-    std::uint64_t score = 0;
-    NodeId node;
-    auto quality() const { return std::tie(lacks_streams, same_machine, cost); }  // less is better
+  const auto contender = [&](const swim::MemberView& view) {
+    const auto& id = view.record.id;
+    std::array<char, 16> ip{};
+    std::ranges::copy((id == record.node ? self_address : view.record.address).ip, ip.begin());
+    const auto said = witness_costs.find(id);
+    const auto advice = said == witness_costs.end() ? contract::WitnessCost{} : said->second;
+    return shard_log::Contender{
+        id, {hash64({ip.data(), ip.size()}), advice.zone, advice.cost, paths.lacks_streams(id)}};
   };
   std::vector<NodeId> dead;
   std::set<NodeId> alive_to_others;
@@ -189,46 +190,23 @@ void Provider::State::refresh_policies(Instant now, const std::vector<swim::Memb
     }
     seat.set_dead(now, std::move(gone), alive_to_others);
     if (!seat.leads()) continue;
-    std::vector<Candidate> candidates;
-    std::vector<std::array<std::uint8_t, 16>> machines;
-    for (const auto& view : views) {
-      if (view.record.shard == shard) machines.push_back(view.record.address.ip);
-    }
-    std::array<char, 20 + 20> names{};  // the shard's and the candidate's
-    std::copy(shard.bytes.begin(), shard.bytes.end(), names.begin());
-    for (const auto& view : views) {
-      if (view.record.shard == shard || view.record.id == record.node ||
-          view.record.status != swim::Status::alive)
-        continue;
-      const auto& id = view.record.id;
-      std::copy(id.bytes.begin(), id.bytes.end(), names.begin() + shard.bytes.size());
-      const auto cost = witness_costs.find(id);
-      candidates.push_back(
-          {paths.lacks_streams(id),
-           std::find(machines.begin(), machines.end(), view.record.address.ip) != machines.end(),
-           cost == witness_costs.end() ? std::uint8_t{0} : cost->second, hash64({names.data(), names.size()}),
-           id});
-    }
-    constexpr std::size_t candidates_max = 8;  // more would only be ballast: one is needed at a time
-    const auto wanted = static_cast<std::ptrdiff_t>(std::min(candidates_max, candidates.size()));
-    std::partial_sort(candidates.begin(), candidates.begin() + wanted, candidates.end(),
-                      [](const Candidate& a, const Candidate& b) {
-                        return std::tie(a.lacks_streams, a.same_machine, a.cost, b.score, a.node) <
-                               std::tie(b.lacks_streams, b.same_machine, b.cost, a.score, b.node);
-                      });
+    std::vector<shard_log::Contender> members, others;
     shard_log::WitnessCandidates ordered;
-    for (const auto& voter : seat.configuration().voters) {
-      if (voter.role != shard_log::Role::witness) continue;
-      const auto present = std::ranges::find(candidates, voter.node, &Candidate::node);
-      if (present == candidates.end()) continue;
-      const auto quality = present->quality();
-      const auto first = candidates.begin();
-      const auto better = std::partition_point(first, first + wanted,
-                                               [&](const Candidate& c) { return c.quality() < quality; });
-      if (better != first) ordered.poorer[voter.node] = static_cast<std::size_t>(better - first);
+    for (const auto& view : views) {
+      const auto one = contender(view);
+      const auto* voter = shard_log::find_voter(seat.configuration(), one.node);
+      const bool member = view.record.shard == shard || one.node == record.node;
+      if (member || voter != nullptr) ordered.standings[one.node] = one.standing;
+      if (member) {
+        members.push_back(one);
+      } else if (view.record.status == swim::Status::alive && !one.standing.lacks_streams) {
+        others.push_back(one);
+      }
     }
-    for (auto it = candidates.begin(); it != candidates.begin() + wanted && !it->lacks_streams; ++it)
-      ordered.nodes.push_back(it->node);
+    for (const auto& one : best_candidates(shard, others, members)) {
+      ordered.nodes.push_back(one.node);
+      ordered.standings[one.node] = one.standing;
+    }
     seat.set_witness_candidates(now, std::move(ordered));
     seat.set_elsewhere(now, std::move(elsewhere));
   }

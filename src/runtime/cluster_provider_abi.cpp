@@ -261,7 +261,7 @@ int witness_costs(vswim_provider* provider, const vswim_witness_cost* costs, std
   for (const auto& one : *all) {
     const auto node = read_id<NodeId>(one.node_id);
     if (!node) return VSWIM_EINVAL;
-    operation.costs.push_back({*node, one.cost});
+    operation.costs.push_back({*node, one.cost, one.zone});
   }
   return send(provider, std::move(operation));
 }

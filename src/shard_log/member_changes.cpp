@@ -1,6 +1,6 @@
 // Requests to add and remove members, at the seat that was asked and at the leader, and the change of voters
-// that follows from them: one at a time, everything else waits in line. The witnesses are chosen in
-// witnesses.cpp, whose votes go to others in absence.cpp.
+// that follows from them: one at a time, everything else waits in line. The voters are chosen in
+// placement.cpp, whose votes go to others in absence.cpp.
 #include "shard_log/state.hpp"
 
 namespace vswim::shard_log {
@@ -227,16 +227,25 @@ void ShardLog::State::tick_changes(Instant now) {
     break;
   }
   auto gone = absent(now, data);
-  auto witness = wanted_witness(now, data, data.size() - gone.size());
+  choose(now, data, gone);
+  if (is_whole(now, data, gone) && !chosen_have_offered(now)) return;
+  auto voting = chosen_members();
+  const auto there = voting.empty() ? data.size() - gone.size() : voting.size();
+  auto witness = wanted_witness(now, data, there);
   if (witness.waiting && !witness.voter) return;
   // Without a third vote one of two would decide alone.
   if (wants_witness(data.size() - gone.size()) && !witness.voter && !decides_alone(now, gone)) gone.clear();
-  PlanInput input{std::move(data), seat.node, office->preferred, {}, {}, std::move(gone), {}};
+  if (wants_witness(there) && !witness.voter) voting.clear();
+  PlanInput input{std::move(data), seat.node, office->preferred, {}, {},
+                  std::move(gone), {},        std::move(voting)};
   if (witness.voter) input.witnesses.push_back(*witness.voter);
   auto voters = plan_configuration(input);
-  if (settings.tolerated_losses > 1 && wants_spare(voters)) {
-    input.spare = spare_witnesses(now, input.data, witness.voter);
+  if (chosen.members.size() + chosen.witnesses.size() > 3 && wants_spare(voters)) {
+    const auto wanted = chosen.witnesses.size() - (wants_witness(there) ? 1 : 0);
+    input.spare = spare_witnesses(now, input.data, witness.voter, wanted);
     voters = plan_configuration(input);
+  } else {
+    forget_spare();
   }
   if (voters != configuration.voters) {  // as it changes anyway
     for (const auto& voter : input.data) {

@@ -63,18 +63,20 @@ void ShardLog::State::step_aside(Instant now) {
   not_before = std::max(not_before, now + settings.lease_ttl * 2);
 }
 
-// Several witnesses are told in turn, one at each heartbeat: a majority needs only the newest answers while
-// everybody is there, so D is as far off as ever. As soon as anybody is silent all are told, and the oldest
-// answer must then be new enough for D to outlast that: two may have died at once.
+// While everybody answers, D needs one witness at most: they are told in turn, one at each idle pace, so three
+// cost what one does. Three members are a majority by themselves: then each is told as seldom as one of three,
+// which is within T. As soon as anybody is silent all are told, long before D: two may have died at once.
 bool ShardLog::State::waits_its_turn(const Leader& office, const Peer& peer, Instant now) const {
   if (peer.voter.role != Role::witness) return false;
+  const auto members = std::ranges::count(configuration.voters, Role::data, &Voter::role);
+  if (members >= 3) return now < peer.told_at + idle_pace() * 3 - interval() / 2;
   Instant newest = Instant::long_ago();
   for (const auto& [node, other] : office.peers) {
     if (other.voter.role != Role::witness || node == peer.voter.node) continue;
     if (std::pair(other.told_at, node) < std::pair(peer.told_at, peer.voter.node)) return true;
     newest = std::max(newest, other.told_at);
   }
-  return now < newest + interval() / 2;
+  return now < newest + idle_pace() - interval() / 2;
 }
 
 void ShardLog::State::heartbeat(Instant now) {

@@ -32,8 +32,8 @@ struct Settings {
   std::uint32_t heartbeats_per_lease = 8;       // heartbeat interval T/8
   Duration core_stall_limit = seconds(10);      // L8
   Duration witness_replace_after = seconds(5);  // alive and without an answer; a dead one goes at once
-  // How many voters may be lost at once, 1 or 2: for two a shard of two or three data members gets two more
-  // witnesses, where there are any to be had.
+  // How many voters may be lost at once, 1 or 2: for two a shard of two to four data members gets
+  // witnesses up to five votes, where there are any to be had.
   std::size_t tolerated_losses = 1;
   Duration elsewhere_remove_after = seconds(60);  // a data member that lives in another shard; above any move
   std::size_t tail_entries_max = 1'024;           // compaction: entries kept behind a snapshot
@@ -51,10 +51,16 @@ struct Seat {
   bool stands_in = false;  // that life is over: another process votes from its file (rule L12)
 };
 
-struct WitnessCandidates {  // best first
-  std::vector<NodeId> nodes;
-  std::map<NodeId, std::size_t>
-      poorer;  // witnesses there are, and to how many of the first each should give way
+struct Standing {                    // where a node is, and what speaks against it as a witness
+  std::uint64_t host = 0, zone = 0;  // the same for nodes that fail together; 0: with nobody
+  std::uint8_t cost = 0;             // above 0: it may fail together with the primary
+  bool lacks_streams = false;
+  friend bool operator==(const Standing&, const Standing&) = default;
+};
+
+struct WitnessCandidates {
+  std::vector<NodeId> nodes;             // best first
+  std::map<NodeId, Standing> standings;  // of these, of the members and of the witnesses there are
 };
 
 struct Send {

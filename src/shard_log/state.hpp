@@ -11,6 +11,7 @@
 //   member.cpp          this node's Core: lease, notifications, proposals (L4b, L5, L8)
 //   seal.cpp            seal, copy, start (S1 to S5)
 //   member_changes.cpp  requests to add and remove members, and the change of voters that follows
+//   placement.cpp       which members and witnesses should vote
 //   witnesses.cpp       who is asked for a seat, and which witnesses the shard gets
 //   absence.cpp         who is there, and whose vote goes to others
 //   death.cpp           what the end of a process proves (L11)
@@ -36,6 +37,7 @@
 #include "shard_log/reconfiguration.hpp"
 #include "shard_log/register_state.hpp"
 #include "shard_log/shard_log.hpp"
+#include "shard_log/voter_choice.hpp"
 
 namespace vswim::shard_log {
 
@@ -149,7 +151,7 @@ struct SeatSearch {  // the leader's view of nodes that were asked for a seat
   std::map<NodeId, Offer> offers;
   std::map<NodeId, Instant> asked_since;
   std::map<NodeId, Instant> useless_until;
-  std::set<NodeId> spare;  // asked for the seats of spare witnesses
+  std::set<NodeId> spare;  // asked for the seats of spare witnesses, or of better ones
   Instant ask_at = Instant::long_ago();
 };
 
@@ -211,6 +213,8 @@ struct ShardLog::State {
   // voter changes
   std::map<Ticket, Request> requests;
   WitnessCandidates witness_candidates;
+  ChoiceInput chosen_from;
+  VoterChoice chosen;
   std::map<NodeId, Instant> dead_since, elsewhere_since;
   std::set<NodeId> alive_to_others;      // of the dead: only this node does not hear from them
   std::map<NodeId, StartNonce> stopped;  // members whose Cores have stopped, witnesses that end: they said so
@@ -416,6 +420,13 @@ struct ShardLog::State {
   bool enough_alive(Instant now, const std::vector<Voter>& voters) const;
   void close_shard(Instant now);
 
+  // ---- placement.cpp
+  bool is_to_leave(const NodeId& node) const;
+  void choose(Instant now, std::vector<Voter> data, const std::vector<NodeId>& gone);
+  std::vector<NodeId> chosen_members() const;
+  bool is_whole(Instant now, const std::vector<Voter>& data, const std::vector<NodeId>& gone) const;
+  bool chosen_have_offered(Instant now);
+
   // ---- witnesses.cpp
   void on(Instant now, const NodeId& from, const SeatRequest& message);
   void on(Instant now, const NodeId& from, const SeatOffer& message);
@@ -424,6 +435,8 @@ struct ShardLog::State {
   const SeatSearch::Offer* offered(Instant now, const NodeId& node, Role seat_role);
   bool may_be_asked(Instant now, const NodeId& node) const;
   std::span<const NodeId> better_than(const NodeId& witness) const;
+  std::vector<NodeId> candidates_in_order() const;
+  void forget_spare();
   void leave_alone(Instant now, const NodeId& node);
   void forget_candidates(const std::optional<NodeId>& but);
   struct WitnessChoice {
@@ -432,7 +445,7 @@ struct ShardLog::State {
   };
   WitnessChoice wanted_witness(Instant now, const std::vector<Voter>& data, std::size_t there);
   std::vector<Voter> spare_witnesses(Instant now, const std::vector<Voter>& data,
-                                     const std::optional<Voter>& witness);
+                                     const std::optional<Voter>& witness, std::size_t wanted);
 
   // ---- absence.cpp
   bool heard_lately(Instant now, const NodeId& node) const;

@@ -57,16 +57,30 @@ const SeatSearch::Offer* ShardLog::State::offered(Instant now, const NodeId& nod
   return nullptr;
 }
 
-// For a seat as witness: neither dead nor without an answer when it was asked last.
+// For a seat as witness: neither dead, nor about to end, nor without an answer when it was asked last.
 bool ShardLog::State::may_be_asked(Instant now, const NodeId& node) const {
   const auto useless = search.useless_until.find(node);
-  return !dead_since.contains(node) && (useless == search.useless_until.end() || now >= useless->second);
+  const bool ends = stopped.contains(node) && find_voter(configuration, node) != nullptr;
+  return !ends && !dead_since.contains(node) &&
+         (useless == search.useless_until.end() || now >= useless->second);
 }
 
 std::span<const NodeId> ShardLog::State::better_than(const NodeId& witness) const {
-  const auto poorer = witness_candidates.poorer.find(witness);
-  const std::span<const NodeId> nodes = witness_candidates.nodes;
-  return nodes.first(poorer == witness_candidates.poorer.end() ? 0 : std::min(poorer->second, nodes.size()));
+  if (std::ranges::find(chosen.witnesses, witness) != chosen.witnesses.end()) return {};
+  return chosen.witnesses;
+}
+
+// The others stand in for a chosen one that does not answer, until the next choice.
+std::vector<NodeId> ShardLog::State::candidates_in_order() const {
+  auto nodes = chosen.witnesses;
+  std::ranges::copy_if(witness_candidates.nodes, std::back_inserter(nodes), [&](const NodeId& node) {
+    return std::ranges::find(chosen.witnesses, node) == chosen.witnesses.end();
+  });
+  return nodes;
+}
+
+void ShardLog::State::forget_spare() {
+  for (const auto& node : std::exchange(search.spare, {})) search.asked_since.erase(node);
 }
 
 void ShardLog::State::leave_alone(Instant now, const NodeId& node) {
@@ -96,27 +110,24 @@ ShardLog::State::WitnessChoice ShardLog::State::wanted_witness(Instant now, cons
   const auto is_data = [&](const NodeId& node) {
     return std::any_of(data.begin(), data.end(), [&](const Voter& voter) { return voter.node == node; });
   };
-  const auto unwanted = [&](const NodeId& node) {
-    return std::any_of(leading()->changes.begin(), leading()->changes.end(),
-                       [&](const Change& change) { return !change.add && change.node == node; });
-  };
   std::optional<Voter> present;
   bool fine = false;
-  for (const auto& voter : configuration.voters) {
-    if (fine || voter.role != Role::witness || is_data(voter.node)) continue;
+  for (const auto& voter : configuration.voters) {  // a chosen one, else a fine one
+    if (voter.role != Role::witness || is_data(voter.node)) continue;
+    if (fine && !better_than(voter.node).empty()) continue;
+    if (fine && better_than(present->node).empty()) break;
     present = voter;
-    fine = !unwanted(voter.node) && !witness_is_bad(now, voter);
+    fine = !is_to_leave(voter.node) && !witness_is_bad(now, voter);
   }
-  std::span<const NodeId> candidates = witness_candidates.nodes;
+  const auto in_order = fine ? std::vector<NodeId>{} : candidates_in_order();
+  std::span<const NodeId> candidates = in_order;
   // It votes on until a better one has offered its seat, and while the others are no majority: the better one
   // may be cut off before its Install.
   const auto heard =
       std::ranges::count_if(data, [&](const Voter& voter) { return heard_lately(now, voter.node); });
-  if (fine) candidates = {};
   if (fine && std::cmp_greater_equal(heard, there)) candidates = better_than(present->node);
   for (const auto& node : candidates) {
-    if (node == seat.node || is_data(node) || unwanted(node) || !may_be_asked(now, node)) continue;
-    if (present && present->node == node && stopped.contains(node)) continue;
+    if (node == seat.node || is_data(node) || is_to_leave(node) || !may_be_asked(now, node)) continue;
     if (fine && find_voter(configuration, node) != nullptr) continue;  // a spare one
     const auto* offer = offered(now, node, Role::witness);
     const bool same = present && offer != nullptr && present->node == node && present->uuid == offer->uuid;
@@ -128,7 +139,7 @@ ShardLog::State::WitnessChoice ShardLog::State::wanted_witness(Instant now, cons
     leave_alone(now, node);
   }
   if (fine) forget_candidates(present->node);
-  if (present && (unwanted(present->node) || decides_alone(now, {present->node}))) present.reset();
+  if (present && (is_to_leave(present->node) || decides_alone(now, {present->node}))) present.reset();
   if (!present && !told_no_witness && wants_witness(data.size())) {
     told_no_witness = true;
     out.note(NoteLevel::warning, "no witness for a shard of two: no automatic failover");
@@ -136,16 +147,13 @@ ShardLog::State::WitnessChoice ShardLog::State::wanted_witness(Instant now, cons
   return {present, false};
 }
 
-// Two more witnesses, or none: an even number of votes survives no more than the odd one below. Those there
+// As many more witnesses as make five votes, or none: an even number of votes survives no more than the odd one below. Those there
 // are stay while others are asked for; nothing waits for that.
 std::vector<Voter> ShardLog::State::spare_witnesses(Instant now, const std::vector<Voter>& data,
-                                                    const std::optional<Voter>& witness) {
-  constexpr std::size_t wanted = 2;
+                                                    const std::optional<Voter>& witness, std::size_t wanted) {
   const auto taken = [&](const NodeId& node) {
     return node == seat.node || (witness && witness->node == node) ||
-           std::ranges::find(data, node, &Voter::node) != data.end() ||
-           std::ranges::any_of(leading()->changes,
-                               [&](const Change& change) { return !change.add && change.node == node; });
+           std::ranges::find(data, node, &Voter::node) != data.end() || is_to_leave(node);
   };
   std::vector<Voter> present;
   std::size_t steady = 0;  // of the others
@@ -170,21 +178,23 @@ std::vector<Voter> ShardLog::State::spare_witnesses(Instant now, const std::vect
       good, [&](const Voter& voter) { return std::ranges::any_of(better_than(voter.node), to_ask); });
   if (poorer != good.end()) good.erase(poorer);  // one at a time; it may be asked again, as the last
   std::vector<NodeId> candidates;
-  std::ranges::copy_if(witness_candidates.nodes, std::back_inserter(candidates), to_ask);
+  std::ranges::copy_if(candidates_in_order(), std::back_inserter(candidates), to_ask);
   // Who is asked opens a seat: nobody is in vain, if that can be known. Whoever was hears so, should it offer
   // again.
   if (good.size() == wanted || good.size() + candidates.size() < wanted) {
     candidates.clear();
-    for (const auto& node : std::exchange(search.spare, {})) search.asked_since.erase(node);
+    forget_spare();
   }
   std::size_t asked = 0;
   for (const auto& node : candidates) {
     if (good.size() + asked == wanted) break;
     search.spare.insert(node);
-    if (const auto* offer = offered(now, node, Role::witness)) {
+    const auto* offer = offered(now, node, Role::witness);
+    const auto* same = offer == nullptr ? nullptr : find_voter(configuration, node, offer->uuid);
+    if (offer != nullptr && (same == nullptr || !witness_is_bad(now, *same))) {
       stopped.erase(node);
       good.push_back({node, offer->uuid, Role::witness});
-    } else if (now - search.asked_since[node] >= fraction(2)) {
+    } else if (offer != nullptr || now - search.asked_since[node] >= fraction(2)) {
       leave_alone(now, node);
     } else {
       ++asked;
@@ -194,7 +204,7 @@ std::vector<Voter> ShardLog::State::spare_witnesses(Instant now, const std::vect
   // silent already, would be a majority lost for ever: the others have to be one by themselves.
   const bool known = std::ranges::all_of(
       good, [&](const Voter& voter) { return find_voter(configuration, voter.node, voter.uuid) != nullptr; });
-  if (good.size() == wanted && (known || steady >= majority_of(3 + wanted))) return good;
+  if (good.size() == wanted && (known || steady >= majority_of(5))) return good;
   return present.size() == wanted && (asked > 0 || good.size() == wanted) ? present : std::vector<Voter>{};
 }
 

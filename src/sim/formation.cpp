@@ -68,9 +68,9 @@ bool everyone_knows_every_slot(Cluster& cluster) {
 // Learners too.
 std::size_t voters_wanted(std::size_t data_nodes, const Cluster& cluster) {
   const std::size_t usual = data_nodes == 2 && cluster.size() > 2 ? 3 : data_nodes;
-  const bool three_votes = usual == 3 || usual == 4;
-  const bool spare = cluster.settings().tolerated_losses > 1 && three_votes && cluster.size() >= usual + 2;
-  return usual + (spare ? 2 : 0);
+  const bool five =
+      cluster.settings().tolerated_losses > 1 && (usual == 3 || usual == 4) && cluster.size() >= 5;
+  return five ? 5 : usual;
 }
 
 bool voters_complete(Cluster& cluster, const Formed& formed) {

@@ -1,39 +1,29 @@
-// Who had better not be a witness of this node's shard. Primaries that die together, as with the zone that
-// most of them are in, must not take each other's votes along; nor may one zone take two of a shard's three.
-#include <algorithm>
+// What the provider cannot know when it chooses the voters of this node's shard: who serves slots, since
+// primaries that die together must not take each other's votes along, and who is in which zone.
 #include <map>
-#include <set>
 
+#include "base/hash.hpp"
 #include "core/machine.hpp"
 
 namespace vswim::core {
 
 namespace {
-constexpr std::uint8_t serves_slots = 1, in_a_zone_of_the_shard = 2;
+constexpr std::uint8_t serves_slots = 1;
 
 std::vector<contract::WitnessCost> witness_costs(const Machine& m) {
-  const auto zone_of = [&](const NodeId& node) {
+  std::map<NodeId, contract::WitnessCost> costs;
+  for (const auto& [node, member] : m.view.members()) {
     const auto* info = m.view.info(node);
-    return info == nullptr ? std::string() : info->zone;
-  };
-  std::set<std::string> zones;
-  for (const auto& node : m.view.members_of(m.view.own_shard())) zones.insert(zone_of(node));
-  zones.erase("");
-  std::map<NodeId, std::uint8_t> costs;
-  if (!zones.empty()) {
-    for (const auto& [node, member] : m.view.members()) {
-      if (member.shard != m.view.own_shard() && zones.contains(zone_of(node)))
-        costs[node] += in_a_zone_of_the_shard;
-    }
+    if (info != nullptr && !info->zone.empty()) costs[node].zone = hash64(info->zone) | 1U;  // never 0
   }
   for (const auto& route : m.table.routes) {
     const auto* meta = m.view.shard(route.shard);
     if (route.known && route.shard != m.view.own_shard() && meta != nullptr && !meta->slots.empty())
-      costs[route.primary] += serves_slots;
+      costs[route.primary].cost = serves_slots;
   }
   std::vector<contract::WitnessCost> list;
   list.reserve(costs.size());
-  for (const auto& [node, cost] : costs) list.push_back({node, cost});
+  for (const auto& [node, said] : costs) list.push_back({node, said.cost, said.zone});
   return list;
 }
 }  // namespace

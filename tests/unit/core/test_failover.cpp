@@ -42,14 +42,18 @@ TEST_CASE("of two append-only files that of the later reign goes first, whatever
   CHECK(parse_node_info(node_info_text(info)) == info);
 }
 
-TEST_CASE("Core tells its provider what speaks against witnesses: slots they serve, the shard's own zones") {
+TEST_CASE("Core tells its provider who serves slots, and who is in which zone") {
   auto cluster = make_cluster();
   create_cluster(*cluster, 4, 2);
-  const auto told = [&](std::size_t node) {  // "0:1 3:2"
+  const auto told = [&](std::size_t node) {  // "0:1 3:0a": the cost, and a letter for each zone
     std::string text;
+    std::map<std::uint64_t, char> zones;
     for (std::size_t i = 0; i < cluster->size(); ++i) {
-      for (const auto& [id, cost] : cluster->witness_costs(node)) {
-        if (id.hex() == id_of(*cluster, i)) text += std::to_string(i) + ":" + std::to_string(cost) + " ";
+      for (const auto& [id, cost, zone] : cluster->witness_costs(node)) {
+        if (id.hex() != id_of(*cluster, i)) continue;
+        text += std::to_string(i) + ":" + std::to_string(cost);
+        if (zone != 0) text += zones.emplace(zone, static_cast<char>('a' + zones.size())).first->second;
+        text += " ";
       }
     }
     return text;
@@ -62,10 +66,11 @@ TEST_CASE("Core tells its provider what speaks against witnesses: slots they ser
   Settings settings;
   settings.availability_zone = "one";
   for (const std::size_t node : {1U, 2U}) cluster->configure(node, settings);
+  settings.availability_zone = "two";
   const auto empty = cluster->add_node(settings);
   CHECK(is_ok(cluster->command(empty, {"MEET", "127.0.0.1", "7001"})));
-  CHECK(cluster->run_until([&] { return told(1) == "2:3 4:2 "; }, seconds(5)));
-  CHECK(told(empty) == "1:3 2:3 ");
+  CHECK(cluster->run_until([&] { return told(1) == "1:0a 2:1a 4:0b "; }, seconds(5)));
+  CHECK(told(empty) == "1:1a 2:1a 4:0b ");
 }
 
 TEST_CASE("a failed primary is replaced by its replica, which keeps the slots under a higher epoch") {

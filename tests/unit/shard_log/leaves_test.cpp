@@ -81,7 +81,7 @@ TEST_CASE("the plan keeps seats, votes for the leader, and needs a witness for t
   CHECK(voters(plan_configuration(input)) == 5);
 }
 
-TEST_CASE("two spare witnesses make five votes of three, and of nothing else") {
+TEST_CASE("spare witnesses make five votes of three, or of four chosen members") {
   const std::vector spare{member(7, Role::witness), member(8, Role::witness)};
   const auto votes = [](const PlanInput& input) { return voter_count({{1}, plan_configuration(input)}); };
   PlanInput input{{member(1)}, node(1), {}, {member(9, Role::witness)}, spare, {}, {}};
@@ -95,6 +95,10 @@ TEST_CASE("two spare witnesses make five votes of three, and of nothing else") {
   CHECK(votes(input) == 5);
   input.data.push_back(member(5, Role::learner));
   CHECK(plan_configuration(input).size() == 5);
+  input.voting = {node(1), node(2), node(4), node(5)};
+  input.spare.pop_back();
+  CHECK(plan_configuration(input) ==
+        std::vector{member(1), member(2), member(3, Role::learner), member(4), member(5), spare[0]});
 }
 
 TEST_CASE("who is absent learns, and the others are planned as if they were all") {

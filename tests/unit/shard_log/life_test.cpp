@@ -219,19 +219,20 @@ TEST_CASE("a poorer witness gives way to a better one that offers its seat, and 
   };
   const auto first = witness();
   const std::size_t better = first == 3 ? 2 : 3, same = 9 - better - first;
-  const auto advise = [&](const std::vector<std::size_t>& nodes, std::size_t poorer, std::size_t count) {
-    WitnessCandidates candidates{{}, {{world.node(poorer).id, count}}};
+  const auto advise = [&](const std::vector<std::size_t>& nodes, const std::vector<std::size_t>& poorer) {
+    WitnessCandidates candidates;
+    for (const auto index : poorer) candidates.standings[world.node(index).id].cost = 1;
     for (const auto index : nodes) candidates.nodes.push_back(world.node(index).id);
     world.node(0).seat->set_witness_candidates(world.local(world.node(0)), std::move(candidates));
   };
-  advise({same, first}, same, 1);  // of another witness
+  advise({first, same}, {same});  // of another witness
   world.run_for(seconds(3));
   CHECK(witness() == first);
-  advise({better, same, first}, first, 0);
+  advise({better, same, first}, {});
   world.run_for(seconds(3));
   CHECK(witness() == first);
   world.crash(better);
-  advise({better, same, first}, first, 1);  // who does not answer
+  advise({better, same, first}, {same, first});  // who does not answer
   world.run_for(seconds(3));
   CHECK(witness() == first);
   world.restart(better);
@@ -591,7 +592,7 @@ TEST_CASE("who is told again and again that the shard moves on waits for an Inst
   CHECK(world.broken() == "");
 }
 
-TEST_CASE("with two more witnesses any two voters may be lost at once, for half as many messages more") {
+TEST_CASE("with two more witnesses any two voters may be lost at once, and a shard of two sends no more") {
   Settings settings;
   settings.tolerated_losses = 2;
   const auto idle = [](World& world) {
@@ -602,12 +603,12 @@ TEST_CASE("with two more witnesses any two voters may be lost at once, for half 
   World usual(31, 7);
   form(usual, 2, 1);
   const auto usual_sent = idle(usual);
-  for (std::size_t data = 2; data <= 3; ++data) {
+  for (std::size_t data = 2; data <= 4; ++data) {
     for (std::size_t first = 1; first < 5; ++first) {
       for (std::size_t second = first + 1; second < 5; ++second) {
         World world(31 + first * 5 + second, 7, settings);
         form(world, data, 5 - data);
-        if (data == 2) CHECK(idle(world) <= usual_sent * 8 / 5);
+        if (data == 2) CHECK(idle(world) <= usual_sent + 4);  // a heartbeat at the edge
         std::vector<std::size_t> voters;
         for (const auto& voter : world.node(0).seat->status().configuration.voters)
           if (voter.node != world.node(0).id) voters.push_back(world.index_of(voter.node));
@@ -677,7 +678,7 @@ TEST_CASE("of three witnesses each poorer one gives way to a better one") {
     for (std::size_t index = 2; index < 8; ++index) {
       if (is_witness(index) != first) continue;
       candidates.nodes.push_back(world.node(index).id);
-      if (first) candidates.poorer[world.node(index).id] = 3;
+      if (first) candidates.standings[world.node(index).id].cost = 1;
     }
   }
   const auto better = [&] {
@@ -690,6 +691,46 @@ TEST_CASE("of three witnesses each poorer one gives way to a better one") {
   const auto epoch = world.node(0).seat->status().configuration.epoch;
   world.run_for(seconds(30));
   CHECK(world.node(0).seat->status().configuration.epoch == epoch);
+  CHECK(world.primary() == 0);
+  CHECK(world.broken() == "");
+}
+
+TEST_CASE("voters move to where no zone has most of them, and not for a server that never answers") {
+  Settings settings;
+  settings.tolerated_losses = 2;
+  struct Case {
+    std::string members, others,
+        voters;  // a letter is a server in that zone; the last of the others is chosen
+  };
+  const auto [members, others, voters] =
+      GENERATE(Case{"ab", "aabc", "aabbc"}, Case{"aab", "aac", "abc"}, Case{"aabb", "ac", "aabbc"},
+               Case{"aaabb", "c", "aabbc"}, Case{"aaaabb", "ac", "aabbc"});
+  const auto zones = members + others;
+  INFO(zones);
+  World world(26, zones.size(), settings);
+  const auto last = zones.size() - 1;
+  world.part({last});
+  form(world, members.size());
+  WitnessCandidates candidates;
+  for (std::size_t index = 0; index < zones.size(); ++index) {
+    candidates.standings[world.node(index).id].zone = static_cast<std::uint64_t>(zones[index]);
+    if (index >= members.size()) candidates.nodes.push_back(world.node(index).id);
+  }
+  world.node(0).seat->set_witness_candidates(world.local(world.node(0)), candidates);
+  const auto comes_to_rest = [&] {
+    world.run_for(seconds(15));
+    const auto epoch = world.newest().epoch;
+    world.run_for(seconds(30));
+    return world.newest().epoch == epoch;
+  };
+  CHECK(comes_to_rest());
+  world.heal();
+  CHECK(comes_to_rest());
+  std::string voting;
+  for (const auto& voter : world.newest().voters)
+    if (counts(voter)) voting += zones[world.index_of(voter.node)];
+  std::ranges::sort(voting);
+  CHECK(voting == voters);
   CHECK(world.primary() == 0);
   CHECK(world.broken() == "");
 }

@@ -1,0 +1,80 @@
+// The leader's choice of voters (voter_choice.hpp), among the members that are there and the nodes that answer.
+// A shard that is whole keeps its voters until all of the better ones have offered their seats.
+#include <tuple>
+
+#include "shard_log/state.hpp"
+
+namespace vswim::shard_log {
+
+bool ShardLog::State::is_to_leave(const NodeId& node) const {
+  return std::ranges::any_of(leading()->changes,
+                             [&](const Change& change) { return !change.add && change.node == node; });
+}
+
+void ShardLog::State::choose(Instant now, std::vector<Voter> data, const std::vector<NodeId>& gone) {
+  const auto contender = [&](const NodeId& node, bool votes) {
+    const auto known = witness_candidates.standings.find(node);
+    return Contender{node, known == witness_candidates.standings.end() ? Standing{} : known->second, votes};
+  };
+  const auto& preferred = leading()->preferred;
+  std::ranges::sort(data, {}, [&](const Voter& voter) {
+    return std::tuple(voter.node != seat.node, voter.node != preferred, voter.role != Role::data, voter.node);
+  });
+  ChoiceInput input;
+  for (const auto& voter : data) {
+    if (std::ranges::find(gone, voter.node) != gone.end()) continue;
+    input.members.push_back(contender(voter.node, voter.role == Role::data));
+    if (voter.node == preferred) input.fixed = input.members.size();
+  }
+  input.five = settings.tolerated_losses > 1 || data_seats(input.members.size(), false) > 3;
+  const auto is_free = [&](const NodeId& node) {
+    return node != seat.node && !is_to_leave(node) &&
+           std::ranges::find(data, node, &Voter::node) == data.end() &&
+           std::ranges::find(input.others, node, &Contender::node) == input.others.end();
+  };
+  for (const auto& voter : configuration.voters) {
+    if (voter.role == Role::witness && is_free(voter.node) && !witness_is_bad(now, voter))
+      input.others.push_back(contender(voter.node, true));
+  }
+  for (const auto& node : witness_candidates.nodes) {
+    if (is_free(node) && may_be_asked(now, node)) input.others.push_back(contender(node, false));
+  }
+  if (input == chosen_from) return;  // at every heartbeat
+  chosen_from = std::move(input);
+  chosen = choose_voters(chosen_from);
+}
+
+// Empty where plan_configuration comes to the same by itself: it also knows who is ailing.
+std::vector<NodeId> ShardLog::State::chosen_members() const {
+  const auto& all = chosen_from.members;
+  const auto usual = std::span(all).first(data_seats(all.size(), true));
+  return std::ranges::equal(chosen.members, usual, {}, {}, &Contender::node) ? std::vector<NodeId>{}
+                                                                             : chosen.members;
+}
+
+// Nothing speaks against the configuration but that a better one may be had.
+bool ShardLog::State::is_whole(Instant now, const std::vector<Voter>& data,
+                               const std::vector<NodeId>& gone) const {
+  const bool hands_over = chosen_from.fixed > 1;
+  if (voter_count(configuration) < 3 || !leading()->changes.empty() || hands_over) return false;
+  return std::ranges::all_of(configuration.voters, [&](const Voter& voter) {
+    if (voter.role == Role::witness) return !witness_is_bad(now, voter);
+    return std::ranges::find(data, voter) != data.end() &&
+           (voter.role == Role::learner || std::ranges::find(gone, voter.node) == gone.end());
+  });
+}
+
+// Who is chosen and never answers must not be a reason to change anything, each time that it is asked again.
+bool ShardLog::State::chosen_have_offered(Instant now) {
+  bool all = true;
+  for (const auto& node : chosen.witnesses) {
+    if (find_voter(configuration, node) != nullptr) continue;
+    search.spare.insert(node);
+    if (offered(now, node, Role::witness) != nullptr) continue;
+    if (now - search.asked_since[node] >= fraction(2)) leave_alone(now, node);
+    all = false;
+  }
+  return all;
+}
+
+}  // namespace vswim::shard_log
