@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "core/status/places.hpp"
+
 namespace vswim::core::status {
 
 namespace {
@@ -350,7 +352,7 @@ std::string remedy(const Cluster& cluster, const Finding& finding) {
            "; if that one is well, the log of this one says what keeps it out; if it is down, start it again";
   if (finding.cause == Cause::no_tcp || finding.cause == Cause::no_udp) return open_ports(finding);
   if (finding.level == Level::down) return remedy_of_down(cluster, finding);
-  if (finding.cause == Cause::all_together) return "keep replicas, and servers of other shards, elsewhere";
+  if (finding.cause == Cause::all_together) return remedy_of_place(cluster, finding);
   return remedy_of_risk(cluster, finding);
 }
 

@@ -375,6 +375,37 @@ TEST_CASE("a machine that has a primary and its replica is named") {
   CHECK(verdict.findings[0].place == "10.0.0.1");
   CHECK(what(cluster, verdict.findings[0]) ==
         "all on 10.0.0.1 must not fail at once, or this is down: shard 1 (slots 0-5460)");
+  CHECK(remedy(cluster, verdict.findings[0]) ==
+        "keep a replica that can take over elsewhere for shard 1 (slots 0-5460)");
+}
+
+TEST_CASE("a machine or a zone that has most votes of a shard is named, with what helps") {
+  auto cluster = healthy();
+  const auto told = [&] {
+    const auto verdict = judge(cluster);
+    REQUIRE(verdict.level == Level::hint);
+    REQUIRE(verdict.findings.size() == 1);
+    return remedy(cluster, verdict.findings[0]);
+  };
+  SECTION("a third one is there") {
+    cluster.shards[1].nodes[1].machine = cluster.shards[0].nodes[1].machine;
+    CHECK(told() ==
+          "shard 1 (slots 0-5460) would keep a server with the data, and lose most votes: "
+          "votes move elsewhere within seconds, if servers there answer: look again");
+  }
+  SECTION("there are two zones") {
+    for (auto& shard : cluster.shards) {
+      shard.nodes[0].zone = "a";
+      shard.nodes[1].zone = "b";
+    }
+    CHECK(told().find("lose most votes: add an empty server in a third zone") != std::string::npos);
+  }
+  SECTION("there is one machine") {
+    for (auto& shard : cluster.shards) {
+      for (auto& node : shard.nodes) node.machine = "127.0.0.1";
+    }
+    CHECK(judge(cluster).findings.empty());
+  }
 }
 
 TEST_CASE("events are kept in the order of their time, once, and what goes on is one") {

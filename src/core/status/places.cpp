@@ -1,0 +1,54 @@
+#include "core/status/places.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "core/status/advice.hpp"
+
+namespace vswim::core::status {
+
+namespace {
+
+// Members in two places and a voter in a third one survive the loss of each. Who names no zone is in its own.
+bool has_three(const Cluster& cluster, std::string Node::*place) {
+  std::set<std::string> places;
+  for (const auto& shard : cluster.shards) {
+    for (const auto& node : shard.nodes) {
+      if (!node.failed()) places.insert((node.*place).empty() ? node.machine : node.*place);
+    }
+  }
+  return places.size() >= 3;
+}
+
+std::string third_place(const Cluster& cluster, const Finding& finding) {
+  const bool zone = finding.nodes.front()->zone == finding.place;
+  if (has_three(cluster, zone ? &Node::zone : &Node::machine))
+    return "votes move elsewhere within seconds, if servers there answer: look again";
+  const std::string where = zone ? "in a third zone" : "on a third machine";
+  if (cluster.slotless)
+    return "start a server with this configuration " + where + ", and swim.arbiter yes if it is only to vote";
+  return "add an empty server " + where + ", which then votes: valkey-cli --cluster add-node <host:port> " +
+         finding.nodes.front()->address;
+}
+
+}  // namespace
+
+std::string remedy_of_place(const Cluster& cluster, const Finding& finding) {
+  const auto lost = [&](const NodeId& id) {
+    return std::ranges::any_of(finding.nodes, [&](const Node* node) { return node->id == id; });
+  };
+  std::string without_heir, without_majority;
+  for (const auto* shard : finding.shards) {
+    const auto cause = outage_without(*shard, lost);
+    auto& names =
+        cause == Cause::too_few_voters || cause == Cause::no_witness ? without_majority : without_heir;
+    names += (names.empty() ? "" : ", ") + shard_name(cluster, *shard);
+  }
+  std::string text;
+  if (!without_heir.empty()) text = "keep a replica that can take over elsewhere for " + without_heir;
+  if (without_majority.empty()) return text;
+  return text + (text.empty() ? "" : "; ") + without_majority +
+         " would keep a server with the data, and lose most votes: " + third_place(cluster, finding);
+}
+
+}  // namespace vswim::core::status
