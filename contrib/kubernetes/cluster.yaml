@@ -32,7 +32,7 @@ kind: PodDisruptionBudget
 metadata:
   name: valkey
 spec:
-  # A shard has three voters, and waits when two are gone.
+  # A shard has a primary and one replica: one of them has to stay.
   maxUnavailable: 1
   selector:
     matchLabels: {app: valkey}
@@ -62,7 +62,7 @@ spec:
       securityContext: {runAsUser: 999, runAsGroup: 999, fsGroup: 999}
       affinity:
         podAntiAffinity:
-          # With fewer than six machines some shards have two of their three voters on one.
+          # With fewer than three machines one of them has most voters of a shard.
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:

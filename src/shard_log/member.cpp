@@ -38,9 +38,10 @@ void ShardLog::State::on(Instant now, const NodeId& from, const LeaseGrant& mess
 
 void ShardLog::State::request_lease(Instant now) {
   // A lease that has long to run is asked for with the answer to a heartbeat, or when none comes.
-  // Of five votes this one does not make a majority with the leader's: D may be of the heartbeat before.
-  const bool long_to_run =
-      holder.active(now + (voter_count(configuration) > 3 ? fraction(16) * 7 : fraction(2)));
+  // Where witnesses make five votes D may be of the heartbeat before: that must not cost more requests.
+  const bool spare = voter_count(configuration) > 3 &&
+                     std::ranges::count(configuration.voters, Role::witness, &Voter::role) > 0;
+  const bool long_to_run = holder.active(now + (spare ? fraction(16) * 7 : fraction(2)));
   request_at = now + (long_to_run ? idle_pace() + interval() : interval());
   if (!needs_leader() || !leader || leading() != nullptr || now - heard_at > settings.lease_ttl) return;
   if (lease_released) {  // whoever leads now must not wait for us

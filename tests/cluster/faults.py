@@ -15,8 +15,14 @@ def nap(rng, low, high):
     time.sleep(low + rng.random() * (high - low))
 
 
+def witnesses_of(network, server):
+    """The servers that witness for this one's shard, and run."""
+    ids = [] if NATIVE else server.cluster_info()["swim_shard_witnesses"].split(",")
+    return [s for s in network.running() if s.id() in ids]
+
+
 def witness_of(network, server):
-    """The server that witnesses for this one's shard."""
+    """The server that witnesses for this one's shard; of several the first."""
     if NATIVE:
         return None
     ids = server.cluster_info()["swim_shard_witnesses"].split(",")
@@ -55,7 +61,7 @@ def kill_several_primaries(this, network, rng):
 
 
 def kill_primary_and_witness(this, network, rng):
-    """Two of three voters: the shard stops, and goes on when one of them is back."""
+    """Two voters. If it has three the shard stops, and goes on when one of them is back."""
     witness = witness_of(network, this.primary)
     victims = [this.primary] + ([witness] if witness else [])
     since = now()

@@ -68,7 +68,7 @@ def by_itself(primary, cause, stream, at_least=KEYS // 10):
 def deletions(prepare, cause):
     if NATIVE:
         raise Skipped("nothing fences it")
-    with Cluster(6, config=CONFIG).start() as cluster:
+    with Cluster(6, config=CONFIG | {"swim.tolerated-losses": 1}).start() as cluster:
         cluster.create(replicas=1)
         (led, _, its_slots), (fenced, (replica,), slots) = cluster.shards()[:2]
 

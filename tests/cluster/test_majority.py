@@ -1,12 +1,11 @@
 #!/usr/bin/python3
 """A shard that lost the majority of its voters refuses, says so in CLUSTER INFO and in the log, and heals by itself as soon
 as one of them is back; the other shards do not notice. Losing most primaries at once stops nobody else's failover."""
-import itertools
 import random
 import time
 
 from harness import NATIVE, VERSION, Skipped, check, equal, main, say, wait_until
-from faults import witness_of
+from faults import witness_of, witnesses_of
 from history import now
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally
@@ -19,7 +18,7 @@ def test_loss_of_a_majority():
     if NATIVE:
         raise Skipped("a native shard has no voters of its own")
     rng, tally = random.Random(SEED), Tally("loss of a majority")
-    with Network(6, config=CONFIG).start() as network:
+    with Network(6, config=CONFIG | {"swim.tolerated-losses": 1}).start() as network:
         network.create(replicas=1)
         for number in range(ROUNDS or 2):
             shards = network.shards()
@@ -57,20 +56,14 @@ def test_loss_of_a_majority():
 
 
 def test_most_primaries_at_once():
-    """Two of three; both shards fail over, each on its own, and the third never stops. Neither is the other one's witness: a
-    shard that loses both has lost its majority."""
+    """Two of three; both shards fail over, each on its own, and the third never stops."""
     rng, tally = random.Random(SEED), Tally("two of three primaries at once")
     with Network(6, config=CONFIG).start() as network:
         network.create(replicas=1)
         for _ in range(ROUNDS or 2):
             shards = network.shards()
             rng.shuffle(shards)
-            witness = {s[0]: witness_of(network, s[0]) for s in shards}
-            apart = [x for x in itertools.permutations(shards) if witness[x[0][0]] is not x[1][0] and witness[x[1][0]] is not x[0][0]]
-            if not NATIVE and not apart:
-                say("of any two primaries one is the witness of the other")
-                continue
-            shards = apart[0]
+            wait_until(lambda: NATIVE or all(len(witnesses_of(network, s[0])) == 3 for s in shards), "five voters each", 60)
             rounds = [Round(network, shard, rng).start() for shard in shards]
             killed_at = now()
             for this in rounds[:2]:

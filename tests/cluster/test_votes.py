@@ -34,8 +34,8 @@ def serves(server):
 
 
 def one_shard(arbiters=1):
-    """Server 0 is the primary, server 1 its replica, the rest is empty."""
-    cluster = Cluster(2 + arbiters).start()
+    """Server 0 is the primary, server 1 its replica, the rest is empty. One of those votes."""
+    cluster = Cluster(2 + arbiters, config={"swim.tolerated-losses": 1}).start()
     cluster.create_small(cluster[:1], [(cluster[1], cluster[0])])
     return cluster
 

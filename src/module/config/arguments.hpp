@@ -94,7 +94,7 @@ inline constexpr Setting own_settings[] = {
      "nodes with another name stay out; needs a secret"},
     {"lease-ttl-ms", NumberSetting{&OwnSettings::lease_ttl_ms, 1'000, 100, 60'000}, Changed::by_restart,
      "a primary without contact serves for so long; the loss of a machine costs a little more"},
-    {"tolerated-losses", NumberSetting{&OwnSettings::tolerated_losses, 1, 1, 2}, Changed::by_restart,
+    {"tolerated-losses", NumberSetting{&OwnSettings::tolerated_losses, 2, 1, 2}, Changed::by_restart,
      "how many voters a shard may lose [at the same moment](#how-many-servers-may-fail); the same on all "
      "nodes"},
     {"migration-bytes-per-second",

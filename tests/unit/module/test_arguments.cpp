@@ -36,7 +36,8 @@ TEST_CASE("arguments are pairs of a known name and a value in range", "[module]"
   CHECK(parsed.settings.lease_ttl_ms == 500);
   CHECK(parsed.settings.seeds == "10.0.0.1:17000 host:17001");
 
-  CHECK(parse({"tolerated-losses", "2"}).settings.tolerated_losses == 2);
+  CHECK(parsed.settings.tolerated_losses == 2);
+  CHECK(parse({"tolerated-losses", "1"}).settings.tolerated_losses == 1);
   CHECK_FALSE(parse({"tolerated-losses", "3"}).ok);
   CHECK_FALSE(parse({"lease-ttl-ms"}).ok);
   CHECK_FALSE(parse({"lease-ttl-ms", "99"}).ok);
