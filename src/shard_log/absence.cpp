@@ -37,7 +37,9 @@ bool ShardLog::State::witness_is_bad(Instant now, const Voter& witness) const {
   const auto peer = office->peers.find(witness.node);
   if (stopped.contains(witness.node) || peer == office->peers.end()) return true;
   if (dead_since.contains(witness.node) && !heard_lately(now, witness.node)) return true;
-  return now - std::max(peer->second.heard, office->since) >= settings.witness_replace_after + replace_jitter;
+  // One of several is asked once within T only.
+  const auto patience = std::max(settings.witness_replace_after, settings.lease_ttl * 3 / 2);
+  return now - std::max(peer->second.heard, office->since) >= patience + replace_jitter;
 }
 
 // Who is dead gives its vote to those who are there: a shard of three that lost one survives the loss of

@@ -630,6 +630,18 @@ TEST_CASE("with two more witnesses any two voters may be lost at once, and a sha
   }
 }
 
+TEST_CASE("a witness that waits for its turn keeps its seat, however long the lease") {
+  Settings settings;
+  settings.lease_ttl = seconds(10);
+  settings.tolerated_losses = 2;
+  const auto data = GENERATE(std::size_t{2}, std::size_t{3}, std::size_t{4});
+  World world(27, 7, settings);
+  form(world, data, 5 - data);
+  const auto epoch = world.newest().epoch;
+  world.run_for(seconds(60));
+  CHECK(world.newest().epoch == epoch);
+}
+
 TEST_CASE("who comes back with another seat is added at once, however long the lease") {
   Settings settings;
   settings.lease_ttl = seconds(30);
