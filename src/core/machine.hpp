@@ -108,7 +108,7 @@ struct ShardLife {
   RestartState restart;         // proc_restart.cpp
   HandOverState hand_over;      // proc_hand_over.cpp
   ManualState manual;           // proc_manual_failover.cpp
-  SubstituteState substitute;        // proc_substitute.cpp
+  SubstituteState substitute;   // proc_substitute.cpp
   InSyncState in_sync;          // proc_in_sync.cpp, replica_links.cpp
   KeptState kept;               // the same
   ReplicaLinks links;           // replica_links.cpp

@@ -119,8 +119,8 @@ VoterChoice choose_voters(const ChoiceInput& input) {
   return Search(input, others).run();
 }
 
-// A stand-in has the same host, or one that it shares with no member and no other stand-in; its zone likewise.
-// Each other witness can spoil one stand-in by its host and one by its zone.
+// A replacement has the same host, or one that it shares with no member and no other replacement; its zone likewise.
+// Each other witness can spoil one replacement by its host and one by its zone.
 std::vector<Contender> shortlist(std::span<const Contender> others, std::span<const Contender> members,
                                  std::size_t depth) {
   struct Alone {

@@ -40,7 +40,7 @@ struct VoterChoice {  // both empty: three votes cannot be had
 // So who was chosen and votes is chosen again, until something better can be had.
 VoterChoice choose_voters(const ChoiceInput& input);
 
-// Without those of `others` (best first) for whom `depth` better ones can stand in, whoever else votes. What is
+// Without those of `others` (best first) whom `depth` better ones can replace, whoever else votes. What is
 // left does not grow with the cluster, and with a depth of 3 has the best three witnesses.
 std::vector<Contender> shortlist(std::span<const Contender> others, std::span<const Contender> members,
                                  std::size_t depth);

@@ -70,7 +70,7 @@ std::span<const NodeId> ShardLog::State::better_than(const NodeId& witness) cons
   return chosen.witnesses;
 }
 
-// The others stand in for a chosen one that does not answer, until the next choice.
+// The others replace a chosen one that does not answer, until the next choice.
 std::vector<NodeId> ShardLog::State::candidates_in_order() const {
   auto nodes = chosen.witnesses;
   std::ranges::copy_if(witness_candidates.nodes, std::back_inserter(nodes), [&](const NodeId& node) {

@@ -9,7 +9,7 @@ from network import PREFIX, Network, run
 from writer import load_keys
 
 CONTRIB = ROOT / "contrib/kubernetes"
-VOLUME = ("appendonlydir", "nodes.conf.swim", "nodes.conf.swim.histories", "nodes.conf.swim.lock")
+VOLUME = ("appendonlydir", "nodes.conf.swim", "nodes.conf.swim.histories", "nodes.conf.swim.lock", "nodes.conf.swim.marks")
 LIMIT_S = 120
 
 

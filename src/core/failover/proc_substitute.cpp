@@ -100,7 +100,8 @@ void withdraw_claims_of_losers(Machine& m) {
 }
 
 bool has_waited_enough(const Machine& m) {
-  if (m.leased() || fitness_to_substitute(m) == unfit || a_node_moves(m) || heir_of_own_shard(m)) return false;
+  if (m.leased() || fitness_to_substitute(m) == unfit || a_node_moves(m) || heir_of_own_shard(m))
+    return false;
   if (m.manual.takeover || m.alone()) return false;  // as one that was forgotten is
   if (!m.engine.data_of && !m.due(m.started + others_start_within + m.settings.lease_ttl)) return false;
   return m.due(m.substitute.leaseless_since + time_for_a_majority(m) - ask_interval * rounds);
@@ -192,7 +193,7 @@ void on_substitute_answer(Machine& m, const NodeId& from, const status::Facts& f
   }
   // The lower id is the better one.
   const bool better = std::tuple(facts.fitness, facts.offset, m.view.self()) >
-                      std::tuple(fitness_to_substitute(m), m.engine.report.offset, from);
+                      std::tuple(fitness_to_substitute(m), standing_offset(m), from);
   // A founder has a lease for a while before it serves, and claims the slots.
   if (better || (facts.lease_ms > 0 && (m.is_peer(from) || !facts.serves))) s.is_needless = true;
 }

@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "core/commands/views.hpp"
+#include "core/failover/standing.hpp"
 #include "core/failover/takeover.hpp"
 #include "core/formation/places.hpp"
 #include "core/machine.hpp"
@@ -104,7 +105,7 @@ Facts own_facts(const Machine& m) {
   const Instant lease_until = m.lease_now();
   const bool leased = m.now < lease_until;
   Facts facts;
-  facts.offset = report.offset;
+  facts.offset = standing_offset(m);
   facts.lease_ms = leased ? static_cast<std::uint64_t>((lease_until - m.now).ms()) : 0;
   facts.serves = m.primary_here && leased;
   facts.refuses_writes = m.primary_here && m.confirmations != nullptr && m.confirmations->refuses;
