@@ -260,9 +260,7 @@ def test_takeover_without_a_majority():
         cluster.wait_replicated()
         witness_id = primary.cluster_info()["swim_shard_witnesses"]
         witness = next(s for s in cluster[1:3] if s.id() == witness_id)
-        witness.stop()  # silent first: a death that is told is followed by a failover within milliseconds
-        primary.kill()
-        witness.kill()
+        cluster.kill([primary, witness])
         equal(replica.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK", "CLUSTER FAILOVER TAKEOVER")
         wait_until(lambda: replica.role() == "master", "the replica is primary", 40)
         wait_until(lambda: replica.cluster_info()["cluster_slots_assigned"] == "16384", "the slots are claimed", 40)

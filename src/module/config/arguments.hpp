@@ -113,7 +113,8 @@ inline constexpr Setting own_settings[] = {
      "a command may keep the server busy for so long; then its client is disconnected and a replica takes "
      "over"},
     {"keeper", YesNoSetting{&OwnSettings::keeper, true}, Changed::by_restart,
-     "a helper process tells the others [at once](recovering.md#a-server-dies) when the server has died"},
+     "a helper process tells the others [at once](recovering.md#a-server-dies) when the server has died, and "
+     "votes in its place"},
 };
 
 // Pairs of name and value. False and a sentence that says what is wrong and what is allowed.
