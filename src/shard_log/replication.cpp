@@ -212,6 +212,17 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Appended& messag
     if (peer.matched >= peer.sent) peer.in_flight = 0;
     peer.retry_at = now + interval();
   }
+  // Every second heartbeat is for who has not answered. When all have, the leader sleeps through it.
+  const auto beat = office->heartbeat_at - interval();
+  const auto rests = [&](const auto& entry) {
+    const Peer& other = entry.second;
+    return other.heard >= other.told_at && (other.told_at == beat || other.voter.role == Role::witness);
+  };
+  if (office->active && office->changes.empty() && std::ranges::all_of(office->peers, rests) &&
+      peer.told_at == beat) {
+    office->heartbeat_at = beat + idle_pace();
+    serve_own_core(now);
+  }
   advance(now);
 }
 

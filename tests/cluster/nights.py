@@ -193,7 +193,7 @@ def stopped(_, victim, __):
     wakes.cancel()
 
 
-@night("a lost majority", lost_for_good=True)
+@night("a lost majority", lost_for_good=True, config={"swim.tolerated-losses": 1})
 def lost_majority(night, victim, others):
     yield
     ids = [voter["id"] for shard in status(victim)["shards"] for voter in shard["voters"] if shard["primary"] == name_of(victim)]
