@@ -46,6 +46,7 @@ void Provider::State::on_bytes(Instant now, const Address& from, std::string_vie
   counters.newest_minor = std::max(counters.newest_minor, decoded.minor);
   on_packet(now, from, decoded.packet);
   if (transport == Transport::datagram) return paths.heard_by_datagram();
+  if (death_in(decoded.packet) != nullptr) return;  // a stand-in answers no probe, whatever gets through
   if (const auto sender = swim->find(decoded.packet.header.sender)) paths.heard_by_stream(now, *sender);
 }
 

@@ -63,6 +63,8 @@ void Paths::find_failed(Instant now, const swim::Swim& members) {
   for (const auto& member : members.members()) {
     if (!present(member) || std::ranges::find(failed_, member.record.address) == failed_.end()) continue;
     auto& trouble = streams_[member.record.id];
+    if (trouble.failures > 0 && trouble.tried_at <= trouble.failed_at)
+      continue;  // one restart breaks several
     trouble.failed_at = now;
     ++trouble.failures;
   }

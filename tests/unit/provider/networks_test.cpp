@@ -144,3 +144,14 @@ TEST_CASE("a node that dies is not taken for one whose port is closed") {
     CHECK(world.nodes[n].status["swim_not_reached_by_udp"].empty());
   }
 }
+
+TEST_CASE("streams that one restart breaks name nobody") {
+  World world;
+  form(world, 3);
+  for (int failures = 0; failures < 2; ++failures) {
+    world.nodes[1].provider->on_stream_failed(world.now, world.nodes[3].address);
+    world.run_for(seconds(1));
+  }
+  CHECK_FALSE(world.run_until(seconds(5),
+                              [&] { return !world.nodes[1].status["swim_not_reached_by_tcp"].empty(); }));
+}
