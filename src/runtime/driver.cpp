@@ -311,8 +311,8 @@ void Driver::leave_last_words() {
     if (auto datagram = security_.seal_last(word.to, word.bytes))
       words.push_back({word.to, datagrams_.local_address_for(word.to), std::move(*datagram)});
   }
-  settings_.keeper->leave(words, {last_words_.empty() ? "" : last_words_.front().bytes, settings_.keyring,
-                                  settings_.loopback_only});
+  settings_.keeper->leave(words, {last_words_.empty() || stops_ ? "" : last_words_.front().bytes,
+                                  settings_.keyring, settings_.loopback_only});
 }
 
 void Driver::note_event(const contract::Event& event) {
@@ -397,6 +397,8 @@ void Driver::look_for_seeds(Instant now) {
 // ---- end ----
 
 void Driver::stop(bool leave, std::function<void()> done) {
+  stops_ = true;
+  leave_last_words();
   if (halted_ || !running_) return done();
   stop_done_ = std::move(done);
   stop_deadline_ = instant_now() + flush_limit;

@@ -100,6 +100,7 @@ class Driver {
   Instant next_seed_try_{};
   bool knows_others_ = false;
   bool running_ = false;
+  bool stops_ = false;   // in good order: then nothing stays behind, and no stand-in
   bool halted_ = false;  // the disk or Core's queue failed: nothing is driven any more
   std::string halt_reason_;
   std::function<void()> stop_done_;

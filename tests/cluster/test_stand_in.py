@@ -79,6 +79,14 @@ def test_it_makes_way():
             witness.start()
 
         commits(primary, 4)
+        before = witness.log().count(STANDS_IN)
+        witness.terminate()
+        witness.wait_exit()
+        ends(witness, "with a server that is shut down")
+        equal(witness.log().count(STANDS_IN), before, "stand-ins after a shutdown")
+        witness.start()
+
+        commits(primary, 5)
         kill(witness)
         Server(new_folder(), "successor", port=witness.port).start()
         ends(witness, "for a server with another folder")
