@@ -75,6 +75,8 @@ Split split(const LetterRule& rule, const wire::Packet& packet) {
   }
   parts.any = !parts.meant.small_log.empty() || !parts.meant.shard_log.empty() || parts.meant.control;
   parts.left = !parts.rest.small_log.empty() || !parts.rest.shard_log.empty() || parts.rest.control;
+  if (packet.control && std::holds_alternative<wire::Died>(*packet.control))  // it marks a stand-in's letters
+    parts.meant.control = parts.rest.control = packet.control;
   return parts;
 }
 }  // namespace
