@@ -78,7 +78,7 @@ def test_all_others_go_one_after_the_other():
 
 
 def test_the_field_tells_the_truth():
-    """Each case is made, read, and tried with kill -9; then everything is as before."""
+    """Each case is made, read, and tried by the loss of the primary with its keeper; then everything is as before."""
     if NATIVE:
         raise Skipped("native says nothing")
 
@@ -115,7 +115,7 @@ def test_the_field_tells_the_truth():
             wait_told(primary, text)
             if replica.alive():
                 wait_told(replica, text)
-            primary.kill()
+            primary.lose()
             if text == "yes":
                 wait_until(lambda: serves(replica), f"{replica} takes over", SURVIVES_S)
             elif replica.alive():
