@@ -265,7 +265,8 @@ void Recovery::give_up_lost_data(const ShardId& shard) {
     const auto& node = cluster_->node(index);
     if (node.provider().shard_id() != shard || node.core().routing().primary_here) continue;
     const auto report = node.engine().report(cluster_->now());
-    const std::pair<std::uint64_t, std::uint64_t> has{report.keys, report.loaded_offset};
+    const bool of_another = !report.completed_sync && report.loaded_of && *report.loaded_of != shard;
+    const auto has = of_another ? decltype(most){} : std::pair(report.keys, report.loaded_offset);
     if (!best || has > most) best = index, most = has;
   }
   if (best) cluster_->node(*best).command({"FAILOVER", most.first > 0 ? "FORCE" : "TAKEOVER"}, {});

@@ -52,6 +52,16 @@ TEST_CASE("two losses in turn") {
   CHECK(run.violations.empty());
 }
 
+// The replica that has joined since has more keys, of its former shard.
+TEST_CASE("a user's word goes to a primary that waits for a forgotten holder of confirmed writes") {
+  RunSettings settings{15'209'574'032ULL, seconds(120)};
+  settings.confirms = true;
+  const auto run = run_shard_seed(settings);
+  INFO(run.conditions);
+  for (const auto& violation : run.violations.first()) UNSCOPED_INFO(violation.reason);
+  CHECK(run.violations.empty());
+}
+
 TEST_CASE("servers that form a cluster by themselves become a whole one") {
   for (const std::uint64_t seed : forming_seeds) {
     const auto run = run_forming_seed({seed, seconds(120)});
