@@ -143,7 +143,17 @@ def sentinel() -> str:
     return table(head, *([library, *(cell(cells[library, side, cause]) for side, cause in columns)] for library in libraries))
 
 
-TABLES = (failover, sentinel, commands, servers, confirmed, durability, sizes)
+def kills() -> str:
+    def cell(run: dict) -> str:
+        waits = f": {short(run['median_s'])} ({short(run['max_s'])})" if run["went_on"] else ""
+        return f"{run['went_on']} of {run['rounds']}{waits}"
+
+    runs = zip(results("kills")["runs"], results("kills_native")["runs"])
+    rows = [[ours["lost"], cell(ours), cell(native)] for ours, native in runs]
+    return table(["lost at one moment", "valkey-swim", "native"], *rows)
+
+
+TABLES = (failover, kills, sentinel, commands, servers, confirmed, durability, sizes)
 
 
 def main():

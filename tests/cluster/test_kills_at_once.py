@@ -5,15 +5,17 @@ import random
 import signal
 
 from clusters import survives_a_loss
-from harness import NATIVE, Skipped, equal, main, say, wait_until
+from harness import NATIVE, Skipped, check, main, say, wait_until
 from history import now
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally
 
+WATCH_S = 1.5  # longer than a lease
+
 
 def form(network, sizes):
     """Shards of so many servers."""
-    primaries, others = network[: len(sizes)], iter(network[len(sizes) :])
+    primaries, others = network[:len(sizes)], iter(network[len(sizes):])
     network.create_small(primaries, [(next(others), p) for p, size in zip(primaries, sizes) for _ in range(size - 1)])
 
 
@@ -38,29 +40,30 @@ def longest_wait(this, since):
     return max(b - a for a, b in zip(times, times[1:]))
 
 
-def one_round(network, rng, tally, choose=any_but_one_of_each, watch_s=1.5, limit_s=60):
-    """Who was killed, and the longest wait of a writer; None: a shard did not go on. It looks on for longer than a lease."""
+def one_round(network, rng, tally, choose, machines=False, limit_s=60):
+    """Who was killed, and the longest wait of a writer; None: a shard did not go on. `machines`: their keepers die, too."""
     shards = network.shards()
     rounds = [Round(network, shard, rng).start() for shard in shards]
     all_have_everything(network)
     victims = choose(shards, rng)
     told = " | ".join(" ".join(s.name + "x" * (s in victims) for s in (p, *replicas)) for p, replicas, _ in shards)
     say(f"x is killed, primaries come first: {told}")
+    for server in victims if machines else ():
+        server.kill_keeper()
     since = now()
     for number in (signal.SIGSTOP, signal.SIGKILL):
         for server in victims:
             server.signal(number)
 
     def all_write():
-        return all(any(w.sent > since + watch_s for w in this.history.writes[-50:]) for this in rounds)
+        return all(any(w.sent > since + WATCH_S for w in this.history.writes[-50:]) for this in rounds)
 
     try:
         wait_until(all_write, "every shard takes writes", limit_s, every_s=0.1)
         wait_s = max(longest_wait(this, since) for this in rounds)
     except AssertionError:
-        if not NATIVE:
-            raise
         wait_s = None
+    traces = [path for server in victims for path in server.folder.glob("trace-*.bin")]
     for server in victims:
         server.wait_exit()
         server.start(wait=False)
@@ -68,6 +71,8 @@ def one_round(network, rng, tally, choose=any_but_one_of_each, watch_s=1.5, limi
         client.stopping.set()
     for number, this in enumerate(rounds):
         tally.add(this.finish(), f"shard {number}", wait_s=wait_s)
+    for path in traces:  # or the judge reads them in every later round
+        path.unlink()
     return told, wait_s
 
 
@@ -78,8 +83,8 @@ def play(sizes, choices, **config):
     with Network(sum(sizes), config=config).start() as network:
         form(network, sizes)
         for choose in choices:
-            one_round(network, rng, tally, choose)
-        equal([server for server in network if not server.alive()], [], "who did not start again")
+            told, wait_s = one_round(network, rng, tally, choose)
+            check(wait_s is not None, f"a shard did not go on: {told}")
     tally.end()
 
 

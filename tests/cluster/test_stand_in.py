@@ -17,7 +17,7 @@ def shard(servers, replicas, config):
     if NATIVE:
         raise Skipped("native servers have no keeper")
     cluster = Cluster(servers, config=config).start()
-    cluster.create_small(cluster[:1], [(replica, cluster[0]) for replica in cluster[1 : 1 + replicas]])
+    cluster.create_small(cluster[:1], [(replica, cluster[0]) for replica in cluster[1:1 + replicas]])
     equal(cluster[0].call("SET", "key", "value"), "OK", "a write")
     cluster.wait_replicated()
     if servers > 2:
