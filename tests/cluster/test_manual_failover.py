@@ -211,6 +211,9 @@ def test_a_primary_whose_history_has_another_name_hands_over():
     with cluster.start():
         cluster.create_small(cluster[:1], [(cluster[1], cluster[0])])
         cluster.wait_replicated()
+        wait_until(lambda: "state=online" in cluster[0].replication()["slave0"], "the primary has heard that its replica is there")
+        equal(cluster[0].call("SET", "key", 1), "OK", "SET")
+        equal(cluster[0].call("WAIT", 1, 4000), 1, "replicas that get what is written")
         equal(cluster[0].call("DEBUG", "CHANGE-REPL-ID"), "OK", "DEBUG CHANGE-REPL-ID")
         fail_over(cluster, range(1))
 

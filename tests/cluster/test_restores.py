@@ -43,6 +43,8 @@ def test_all_replicas_are_lost():
             wait_until(lambda: primary.cluster_info()["cluster_state"] == "fail", f"{primary} stops")
         follow("A rack with all replicas is lost", primaries[0])
         cluster.wait_ok(primaries)
+        # Or valkey-cli takes the new server at such an address for the lost one.
+        wait_until(lambda: all(p.nodes()[node].failed for p in primaries for node in lost.values()), "the lost are FAIL", 60)
         for server, node in lost.items():
             shutil.rmtree(server.folder)
             server.folder.mkdir()

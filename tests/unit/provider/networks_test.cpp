@@ -152,6 +152,6 @@ TEST_CASE("streams that one restart breaks name nobody") {
     world.nodes[1].provider->on_stream_failed(world.now, world.nodes[3].address);
     world.run_for(seconds(1));
   }
-  CHECK_FALSE(world.run_until(seconds(5),
-                              [&] { return !world.nodes[1].status["swim_not_reached_by_tcp"].empty(); }));
+  CHECK_FALSE(
+      world.run_until(seconds(5), [&] { return !world.nodes[1].status["swim_not_reached_by_tcp"].empty(); }));
 }
