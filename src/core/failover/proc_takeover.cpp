@@ -23,8 +23,6 @@ bool has_to_wait(const Machine& m) {
          m.end.phase != EndState::Phase::idle || m.now < m.own_move.next_try;
 }
 
-std::int64_t unix_ms(const Machine& m, Instant at) { return (at + m.settings.wall_offset).ns / 1'000'000; }
-
 // Whoever of the old shard is there after all has heard of it, and stopped serving, before this node is
 // primary.
 void found_shard(Machine& m, const Founding& founding) {
@@ -57,7 +55,7 @@ std::optional<status::Event> loss_by_following(const Machine& m, const ShardId& 
   const auto* parting = m.takeovers.lineage.parting(m.view.own_shard(), heir);
   if (parting == nullptr || m.engine.report.offset <= parting->offset) return std::nullopt;
   status::Event event;
-  event.at_ms = unix_ms(m, m.now);
+  event.at_ms = status::unix_ms(m, m.now);
   event.kind = status::EventKind::dropped;
   event.nodes = {status::address_of(m, m.view.self())};
   event.count = 1;
@@ -106,7 +104,7 @@ void leave_with_slots(Machine& m, bool by_user) {
                        "If that one serves elsewhere, what is written here is dropped when they meet");
   const auto& old = m.view.own_shard();
   const Founding founding{old, m.engine.report.offset,
-                          unix_ms(m, std::min(m.now, m.substitute.leaseless_since)),
+                          status::unix_ms(m, std::min(m.now, m.substitute.leaseless_since)),
                           m.view.primary_of(old) == m.view.self(), by_user};
   stand_aside(m, move_node(m, contract::RemoveFromShard{{}, m.view.self()},
                            [founding](Machine& machine, const contract::Completed& done) {

@@ -72,6 +72,7 @@ void note_slots(Machine& m);  // of a routing table that was built anew
 void note_lapse(Machine& m, const std::string& reason);
 void watch_primary(Machine& m);  // when rights are up to date
 // A gossip register of each shard, beside those that publish.cpp knows: how it last got its primary.
+std::int64_t unix_ms(const Machine& m, Instant at);
 std::string failover_key(const ShardId& shard);
 std::optional<std::string> failover_value(const Machine& m);
 std::string dropped_key(const ShardId& shard);  // another one, of Shard::dropped

@@ -14,8 +14,6 @@ constexpr Duration a_failover = seconds(3);      // at most; who has no majority
 constexpr std::uint16_t nobody = 0xffff;
 constexpr std::size_t addresses_max = 100;  // of forgotten servers
 
-std::int64_t unix_ms(const Machine& m, Instant at) { return (at + m.settings.wall_offset).ns / 1'000'000; }
-
 void add(Machine& m, EventKind kind, std::vector<std::string> nodes, std::string from = "",
          std::string cause = "") {
   Event event;
@@ -132,6 +130,8 @@ void note_provider(Machine& m, const contract::ProviderStatus& next) {
     }
   }
 }
+
+std::int64_t unix_ms(const Machine& m, Instant at) { return (at + m.settings.wall_offset).ns / 1'000'000; }
 
 std::string failover_key(const ShardId& shard) { return "shard:" + shard.hex() + ":failover"; }
 
