@@ -71,11 +71,14 @@ class Pair:
             self.both(Side.close)  # a server may end of this, too
             return found
         except Ended as ended:
-            ended.side.end()
-            ended.side.begin()
             self.both(Side.hang_up)  # what was asked and not read must not answer something else
-            texts = [f"({ended})" if side is ended.side else "(goes on)" for side in self.sides]
-            return Difference(self.at, SERVER, lines[self.at].words, *texts)
+            ends = [ended if side is ended.side else side.ended() for side in self.sides]
+            for end in filter(None, ends):
+                end.side.end()
+                end.side.begin()
+            native, module = (f"({end})" if end else "(goes on)" for end in ends)
+            # What ends both servers at the same place is a fault of the server.
+            return None if native == module else Difference(self.at, SERVER, lines[self.at].words, native, module)
 
     def compare(self, lines, verdict, patience):
         for name in LISTENERS:

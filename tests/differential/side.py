@@ -86,6 +86,15 @@ class Side:
         server = self.cluster[node]
         raise Ended(self, f"n{node} does not answer" if server.alive() else f"n{node} ended: {last_words(server)}")
 
+    def ended(self):
+        """What has become of a server, or None if all answer."""
+        try:
+            for node in range(len(self.cluster)):
+                self.ask(node, ("PING",), ("PING",))
+        except Ended as ended:
+            return ended
+        return None
+
     def ping(self, node):
         try:
             self.control(node).send(("PING",))
