@@ -15,7 +15,6 @@ namespace vswim::core {
 
 namespace {
 
-constexpr Duration pulse_interval = milliseconds(500);
 constexpr Duration housekeeping_interval = seconds(1);
 constexpr Duration early = milliseconds(150);  // a little more than between two beats of a server's own timer
 
@@ -215,6 +214,7 @@ void dispatch(Machine& m, const contract::Event& event) {
 
 void housekeeping(Machine& m) {
   m.next_second = m.now + housekeeping_interval / (is_finding_place(m) ? 3 : 1);
+  m.operate(contract::Pulse{});
   publish_offset(m);
   resolve_epoch_ties(m);
   advise_rank(m);
@@ -336,25 +336,17 @@ void Core::on_emptied(Instant now) {
 void Core::on_timer(Instant now) {
   auto& m = *state_;
   m.begin(now);
-  if (now >= m.next_pulse) {
-    m.next_pulse = now + pulse_interval;
-    m.operate(contract::Pulse{});
-  }
   if (now >= m.next_second) housekeeping(m);
   advance(m);
 }
 
 void Core::on_turn(Instant now) {
   auto& m = *state_;
-  for (Instant* next : {&m.next_pulse, &m.next_second}) {
-    if (now + early >= *next) *next = std::min(*next, now);
-  }
+  if (now + early >= m.next_second) m.next_second = std::min(m.next_second, now);
   if (now >= next_deadline()) on_timer(now);
 }
 
-Instant Core::next_deadline() const {
-  return std::min({state_->wake, state_->next_second, state_->next_pulse});
-}
+Instant Core::next_deadline() const { return std::min(state_->wake, state_->next_second); }
 
 void Core::configure(Instant now, const Settings& settings) {
   state_->begin(now);

@@ -9,7 +9,7 @@
 namespace vswim::core {
 
 Machine::Machine(const Settings& s, const SlotKeyCounts& c, Instant start, Rng r)
-    : rng(r), started(start), now(start), settings(s), counts(c), next_second(start), next_pulse(start) {}
+    : rng(r), started(start), now(start), settings(s), counts(c), next_second(start) {}
 
 Machine::~Machine() = default;
 

@@ -153,7 +153,7 @@ struct Machine : ShardLife {
   OrphanState orphans;                                 // proc_replica_migration.cpp
 
   // ---- what it does ----
-  Instant next_second{}, next_pulse{};                     // core.cpp
+  Instant next_second{};                                   // core.cpp
   std::uint64_t refused_values = 0, refused_messages = 0;  // core.cpp, received.cpp: bad input from peers
   Orders orders;                                           // orders.cpp
   std::vector<Wait> waits;                                 // waits.cpp

@@ -16,7 +16,8 @@ namespace vswim::module {
 namespace {
 
 constexpr Duration pulse_interval = milliseconds(50);  // at least: each beat of the server's timer may pulse
-constexpr Duration idle_interval = milliseconds(450);  // of an engine in which nothing changes
+// Of an engine in which nothing changes. Core's work of each second may come early by what this lacks, so a beat does it.
+constexpr Duration idle_interval = milliseconds(850);
 
 Rng seeded() { return Rng(runtime::system_randomness<std::uint64_t>()); }
 
@@ -180,7 +181,7 @@ void Host::turn() {
 }
 
 // What can wait for the server's own timer needs no wake-up of its own; while nothing changes and the lease
-// runs, two beats a second do.
+// runs, one beat a second does.
 void Host::after_beat() {
   const Instant now = runtime::instant_now();
   access_.users_changed();  // other modules may change them unseen
@@ -250,8 +251,7 @@ void Host::feed_core(Instant now) {
 void Host::report_engine(Instant now) {
   report_wanted_ = false;
   const core::EngineReport report = engine_.report();
-  const Duration stall_limit = milliseconds(settings_.own.core_stall_limit_ms);
-  next_beat_ = now + (report == reported_ ? std::min(idle_interval, stall_limit / 4) : pulse_interval);
+  next_beat_ = now + (report == reported_ ? idle_interval : pulse_interval);
   reported_ = report;
   situation_.native_replica = engine_.native_replica();
   core_.on_engine(now, report);
@@ -423,6 +423,7 @@ void Host::perform(core::EngineAction& action) {
 void Host::arm(Instant now) {
   Instant next = std::min(core_.next_deadline(), graceful_.deadline());
   next = std::min({next, held_.deadline(now), confirmations_.deadline(), spared_until_});
+  if (node_) next = std::min(next, next_pulse_ + milliseconds(settings_.own.core_stall_limit_ms) / 4);
   if (keys_.dropper.working()) next = std::min(next, now + milliseconds(1));
   keys_.index.drop_if_idle(now);
   loop_.arm(std::max(next, now));

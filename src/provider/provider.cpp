@@ -31,8 +31,11 @@ void Provider::State::complete(const Ticket& ticket, contract::Outcome outcome, 
   emit(contract::Completed{ticket, outcome, std::move(text), std::nullopt});
 }
 
-bool Provider::State::busy() const {
-  return join || move || reset || !forgets.empty() || !ended_seats.empty();
+bool Provider::State::busy() const { return join || move || reset || !forgets.empty(); }
+
+// Heartbeats and probes wake a node several times a second: an idle tick comes with one of them.
+void Provider::State::tick_if_due(Instant now) {
+  if (!stand_in && now + (busy() ? Duration{} : idle_tick / 3) >= next_tick) on_tick(now);
 }
 
 void Provider::State::pump(Instant now) {
@@ -178,6 +181,7 @@ void Provider::State::submit(Instant now, const contract::Operation& operation) 
 
 void Provider::on_datagram(Instant now, const Address& from, std::string_view bytes) {
   state_->on_bytes(now, from, bytes, Transport::datagram);
+  state_->tick_if_due(now);
   state_->pump(now);
 }
 
@@ -205,7 +209,7 @@ void Provider::on_timer(Instant now) {
   for (auto* space : {&*state.global, &*state.shard_gossip}) {
     if (space->next_deadline() <= now) space->on_timer(now);
   }
-  if (state.next_tick <= now) state.on_tick(now);
+  state.tick_if_due(now);
   state.pump(now);
 }
 

@@ -231,6 +231,7 @@ struct Provider::State {
   // ---- provider.cpp
   void pump(Instant now);
   bool busy() const;
+  void tick_if_due(Instant now);
   void on_member_changed(const NodeId& node);
   void show_members(std::int64_t patience, bool at_once);
   void on_tick(Instant now);
