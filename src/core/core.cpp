@@ -398,9 +398,10 @@ void Core::introduce(const NodeId& node, const ShardId& shard) {
 std::optional<SavedPrimaryship> Core::primaryship() const {
   const auto& m = *state_;
   const auto& named = m.log.primaryship();
-  if (!named || named->node != m.view.self() || !m.restart.open || m.engine.report.is_replica)
-    return std::nullopt;
-  return SavedPrimaryship{m.view.own_shard(), named->revision};
+  if (!named) return std::nullopt;
+  const bool own = named->node == m.view.self();
+  const bool whole = own ? m.restart.open && !m.engine.report.is_replica : has_confirmed(m);
+  return whole ? std::optional(SavedPrimaryship{m.view.own_shard(), named->revision, own}) : std::nullopt;
 }
 
 void Core::loads_all_of(const SavedPrimaryship& saved) { state_->saved = saved; }

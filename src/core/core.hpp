@@ -98,6 +98,7 @@ struct Output {
 struct SavedPrimaryship {  // whose data is whole on a node's disk: the shard's, as of this word of its log
   ShardId shard;
   contract::Revision named;
+  bool own = true;  // else it names another node, and whole is what was confirmed to clients
   friend bool operator==(const SavedPrimaryship&, const SavedPrimaryship&) = default;
 };
 
@@ -167,7 +168,7 @@ class Core {
   // Who this node is by its state file: told to whom asks (MYID, MYSHARDID) before the provider's first
   // event.
   void introduce(const NodeId& node, const ShardId& shard);
-  // What a primary that ends with everything on its disk tells its next life; none: this node is no primary.
+  // What a node that ends with everything on its disk tells its next life; none: it is no primary, and no replica in sync.
   std::optional<SavedPrimaryship> primaryship() const;
   void loads_all_of(const SavedPrimaryship& saved);
   void on_traffic(const Traffic& traffic);

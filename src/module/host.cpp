@@ -144,7 +144,7 @@ bool Host::start_node(std::string& error) {
   const auto storage = append_only ? OrderlyEnd::Storage::append_only : OrderlyEnd::Storage::dump;
   const auto saved = orderly_end_.take(storage);
   if (saved) core_.loads_all_of(*saved);
-  engine_.await_role(saved.has_value(), !settings_.own.follow.empty());
+  engine_.await_role(saved && saved->own, !settings_.own.follow.empty());
   log_.notice("node " + node_->node_id().hex() + " of shard " + node_->shard_id().hex() + ", bus port " +
               std::to_string(settings_.bus_port()) + ", lease " + std::to_string(settings_.own.lease_ttl_ms) +
               " ms");

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 
 #include "runtime/state_file.hpp"
@@ -23,6 +24,13 @@ bool replace_file(const std::string& path, std::string_view text, Lasts lasts) {
     return true;
   std::remove(fresh.c_str());
   return false;
+}
+
+bool remove_file(const std::string& path) {
+  if (std::remove(path.c_str()) != 0) return false;
+  const auto folder = std::filesystem::path(path).parent_path() / ".";
+  const FileDescriptor handle(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  return ::fsync(handle.get()) == 0;
 }
 
 }  // namespace vswim::runtime

@@ -1,4 +1,4 @@
-// A small file is written anew: whole or not at all, if the process dies.
+// A small file is written anew or removed: whole or not at all, if the process dies.
 #pragma once
 
 #include <cstdint>
@@ -13,5 +13,7 @@ enum class Lasts : std::uint8_t {
 };
 
 bool replace_file(const std::string& path, std::string_view text, Lasts lasts);
+// True: no power loss brings it back.
+bool remove_file(const std::string& path);
 
 }  // namespace vswim::runtime

@@ -43,6 +43,7 @@ void Node::start_core() {
   core_ = std::make_unique<core::Core>(core_settings(config_), engine_->counts(), now, Rng(rng_.next()));
   core_->watch_lease(lease_.emplace());
   if (saved_as_) core_->loads_all_of(*saved_as_);
+  if (saved_as_ && !saved_as_->own) saved_as_.reset();  // a primary's word may outlast its removal
   lease_given_back_ = shuts_down_ = may_end_ = false;
   unconfirmed_.clear();
   asked_upto_ = 0;

@@ -305,6 +305,48 @@ def test_the_newest_append_only_file_takes_over():
         check(loaded_offset(primary) < old, "the newer file has the lower offset")
 
 
+def test_a_replica_that_was_shut_down_has_what_was_confirmed():
+    """All end, and the primary stays away. A replica that ended in good order takes over with the confirmed write, from either kind
+    of file. One that was killed confirmed from memory, and waits: also if it had ended in good order the time before."""
+    if NATIVE:
+        raise Skipped("natively nobody takes over")
+
+    def confirmed(data, value):
+        primary, (replica,) = data.primary(), data.replicas()
+        wait_until(lambda: primary.ask("SET", "last", value) == "OK" and primary.ask("WAIT", 1, 1_000) == 1, "a confirmed write")
+        return primary, replica
+
+    def shut_down(server):
+        server.terminate()
+        equal(server.wait_exit(60), 0, "exit code")
+
+    for files in (DUMPS, PERSISTENT):
+        with Cluster(3) as cluster:
+            data = DataSet(2, 1, config=files | {"swim.keeper": "no"}, of=cluster.servers).start()
+            if files is PERSISTENT:
+                cluster.wait_on_disk(data.servers)
+            away, heir = confirmed(data, "1")
+            shut_down(heir)
+            cluster.kill()
+            start_again(cluster, heir, *data.arbiters)
+            wait_until(lambda: heir.role() == "master" and heir.ask("GET", "last") == "1", f"{heir} takes over", 60)
+            if files is DUMPS:
+                continue
+            away.start()
+            data.wait_whole()
+            cluster.wait_on_disk(data.servers)
+            away, heir = confirmed(data, "2")
+            shut_down(heir)
+            heir.start()
+            data.wait_whole()
+            cluster.wait_on_disk(data.servers)
+            confirmed(data, "3")
+            cluster.kill()
+            start_again(cluster, heir, *data.arbiters)
+            wait_until(lambda: "may lack writes that were confirmed" in last_life(heir), f"{heir} waits", 60)
+            equal(heir.role(), "slave", f"the role of {heir}")
+
+
 def test_a_replica_that_never_synced():
     """It holds another shard's data, and the primary that it was given to refuses it. It is not promoted: neither as it is,
     nor after a restart with its old dump, nor if its server has no REPLICAOF and stays nobody's replica."""
@@ -363,6 +405,7 @@ if __name__ == "__main__":
         test_an_orderly_end_has_everything,
         test_lost_data_and_lost_machines,
         test_the_newest_append_only_file_takes_over,
+        test_a_replica_that_was_shut_down_has_what_was_confirmed,
         test_a_replica_that_never_synced,
         test_a_replica_that_restarts_gets_what_it_lacks,
         test_an_emptied_replica_gets_everything_though_it_restarted,

@@ -66,6 +66,9 @@ bool lacks_confirmed(const Machine& m);
 bool others_have_confirmed(const Machine& m, const NodeId& primary);
 // What was confirmed to clients lives on in this node.
 bool keeps_confirmed(const Machine& m);
+// The same, or it loaded what it saved when it ended in good order as such a replica. Nothing is confirmed without a node
+// that the log names, so that is still all.
+bool has_confirmed(const Machine& m);
 // Of those who answered before this node stands, some have run on since they were named, or may have.
 bool confirmed_lives_on(const Machine& m);
 // Of this primary's stream: all who are named have it. Who does not say so soon is taken off the list.

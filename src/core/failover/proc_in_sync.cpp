@@ -246,7 +246,7 @@ void step_in_sync(Machine& m) {
 // Whoever has nothing but what was on its disk may lack the last writes. It waits for those who may come back with them,
 // and stands aside for those who are there.
 bool lacks_confirmed(const Machine& m) {
-  if (!VSWIM_RULE(in_sync) || !m.log.in_sync() || keeps_confirmed(m)) return false;
+  if (!VSWIM_RULE(in_sync) || !m.log.in_sync() || has_confirmed(m)) return false;
   const auto may_return = [&](const NodeId& node) { return is_lost(m, node) && may_have_data(m, node); };
   auto keepers = have_confirmed(m);
   if (m.restart.announced_by && m.now < m.restart.announced_until) keepers.erase(*m.restart.announced_by);
@@ -255,6 +255,12 @@ bool lacks_confirmed(const Machine& m) {
 }
 
 bool keeps_confirmed(const Machine& m) { return is_named(m, m.view.self()) && m.kept.all; }
+
+bool has_confirmed(const Machine& m) {
+  const bool saved = m.saved && !m.saved->own && m.saved->shard == m.view.own_shard();
+  const bool loaded = m.engine.report.loaded_offset > 0 && m.has_own_data();
+  return keeps_confirmed(m) || (saved && loaded && is_named(m, m.view.self()));
+}
 
 bool confirmed_lives_on(const Machine& m) {
   if (!VSWIM_RULE(in_sync) || !m.log.in_sync() || keeps_confirmed(m)) return false;

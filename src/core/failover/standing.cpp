@@ -84,7 +84,7 @@ std::string why_not_succeed(const Machine& m) {
 
 bool would_succeed(const Machine& m) {
   const bool lost = m.failover.lost_since != Instant::never();
-  const bool lacks = lost ? lacks_confirmed(m) : m.log.in_sync() && !keeps_confirmed(m);
+  const bool lacks = lost ? lacks_confirmed(m) : m.log.in_sync() && !has_confirmed(m);
   return has_copy(m) && !lacks;
 }
 

@@ -1,15 +1,16 @@
 #include "module/replication/orderly_end.hpp"
 
-#include <filesystem>
 #include <fstream>
 #include <sstream>
-#include <system_error>
 
 #include "module/commands/rewriting.hpp"
 #include "runtime/replace_file.hpp"
 
 namespace vswim::module {
 namespace {
+
+// In the place of the storage, so that a release which knows this file of primaries only takes it for none.
+constexpr std::string_view as_replica = "replica";
 
 const char* name_of(OrderlyEnd::Storage storage) {
   return storage == OrderlyEnd::Storage::dump ? "dump" : "append-only";
@@ -25,22 +26,24 @@ bool may_force(const Api& api, Ctx* ctx, const char* setting) {
 
 std::optional<core::SavedPrimaryship> OrderlyEnd::take(Storage loaded) const {
   std::ifstream file(path_);
-  std::error_code none;
-  std::filesystem::remove(path_, none);  // the open file stays readable
+  const bool gone = file && runtime::remove_file(path_);  // the open file stays readable
   std::string shard, storage;
   core::SavedPrimaryship saved;
   if (!(file >> shard >> saved.named.major >> saved.named.minor >> storage)) return std::nullopt;
+  saved.own = storage != as_replica;
+  if (!saved.own && !(gone && file >> storage)) return std::nullopt;
   const auto id = ShardId::parse(shard);
   if (!id || storage != name_of(loaded)) return std::nullopt;
   saved.shard = *id;
   return saved;
 }
 
-// Without it the next start asks the replicas.
+// Without it the next start waits for the others.
 void OrderlyEnd::write(const core::SavedPrimaryship& saved, Storage storage) const {
   std::ostringstream text;
-  text << saved.shard.hex() << ' ' << saved.named.major << ' ' << saved.named.minor << ' ' << name_of(storage)
-       << '\n';
+  text << saved.shard.hex() << ' ' << saved.named.major << ' ' << saved.named.minor << ' ';
+  if (!saved.own) text << as_replica << ' ';
+  text << name_of(storage) << '\n';
   static_cast<void>(runtime::replace_file(path_, text.str(), runtime::Lasts::power_loss));
 }
 

@@ -1,6 +1,7 @@
 // What a primary leaves beside its state file when it ends with all it had on its disk: of which shard, and by which
 // word of the log. At its next start it need not ask anybody whether it lacks something. Each restart renews that word,
-// so that what an earlier end left there counts for nothing.
+// so that what an earlier end left there counts for nothing. A replica that has all confirmed writes leaves the same, and may
+// take over with them. Nothing renews its word, so that counts only when it is gone from the disk.
 #pragma once
 
 #include <optional>

@@ -25,6 +25,12 @@ TEST_CASE("a primary that ended with everything on its disk knows so at its next
   CHECK_FALSE(end.take(Storage::append_only));  // which is loaded instead, and may be older
   end.write(saved, Storage::append_only);
   CHECK(end.take(Storage::append_only) == saved);
+  const core::SavedPrimaryship of_another{saved.shard, saved.named, false};
+  end.write(of_another, Storage::append_only);
+  CHECK(end.take(Storage::append_only) == of_another);
+  CHECK_FALSE(end.take(Storage::append_only));
+  end.write(of_another, Storage::dump);
+  CHECK_FALSE(end.take(Storage::append_only));
   for (const auto* torn : {"", "no-shard 3 12345 dump\n", "x"}) {
     std::ofstream(path) << torn;
     CHECK_FALSE(end.take(Storage::dump));
