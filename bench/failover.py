@@ -5,6 +5,7 @@ one loss after another under writers. Prints JSON; progress goes to stderr.
 usage: bench/failover.py [--count 10] [--native [--node-timeouts 15000,5000,2000] [--native-count 3]] [--only-native]
                          [--server 8.0|8.1|9.1] [--replicas 1] [--heap-mb 0] [--patience-ms 50,5000] [--causes kill,...]
   --native       also measures native cluster mode on the same machine, in the same run, once for each node timeout (ms)
+  --adaptive-lease  with swim.adaptive-lease; a primary is lost when it has led for 12 s
   --heap-mb      so much more memory that a primary has when it is lost
   --patience-ms  a writer for each: how long it waits for an answer before it asks another node
   --causes       each a run of its own:
@@ -41,6 +42,7 @@ options.add_argument("--only-native", action="store_true")
 options.add_argument("--node-timeouts", type=numbers, default="15000,5000,2000", help="native: ms, each a run of its own")
 options.add_argument("--native-count", type=int, default=3, help="failovers in each native run")
 options.add_argument("--causes", default="kill")
+options.add_argument("--adaptive-lease", action="store_true")
 options.add_argument("--heap-mb", type=int, default=0)
 options.add_argument("--patience-ms", type=numbers, default="50,5000")
 options.add_argument("--server", default=os.environ.get("VSWIM_SERVER_VERSION", "8.0"))
@@ -103,6 +105,9 @@ def lose(cluster, cause, shards, chosen, number):
     victims, patiences_ms = [primaries[slots[0]] for slots in shards], chosen.patience_ms
     for victim, slots in zip(victims, shards):
         fill(victim, slots[0], chosen.heap_mb)
+    if chosen.adaptive_lease and not cluster[0].native:
+        time.sleep(12)
+        print(f"{number}: lease of {victims[0].fields('INFO', 'swim')['swim_lease_ms']} ms", file=sys.stderr)
     writers = [
         (ShardWriter(cluster, slots, f"w{number}-{slots[0]}-{patience}", patience), victim)
         for slots, victim in zip(shards, victims)
@@ -150,6 +155,9 @@ def measure(chosen, name, count, native_timeout_ms=None):
         server.native = native
         if native:
             server.config["cluster-node-timeout"] = native_timeout_ms
+        elif chosen.adaptive_lease:
+            server.config["swim.adaptive-lease"] = "yes"
+    ours = "valkey-swim, adaptive lease" if chosen.adaptive_lease else "valkey-swim, default settings"
     try:
         cluster.start()
         cluster.create(replicas=chosen.replicas)
@@ -165,7 +173,7 @@ def measure(chosen, name, count, native_timeout_ms=None):
     finally:
         cluster.end()
     return {
-        "mode": f"native, cluster-node-timeout {native_timeout_ms} ms" if native else "valkey-swim, default settings",
+        "mode": f"native, cluster-node-timeout {native_timeout_ms} ms" if native else ours,
         "cause": name,
         "nodes": len(cluster),
         "heap_mb": chosen.heap_mb,

@@ -4,7 +4,7 @@ three primaries and three replicas for each T (swim.lease-ttl-ms), all side by s
 same moments. Each server has a network namespace of its own. Prints JSON; progress goes to stderr. Needs root, ip and nft.
 
 usage: bench/lease_ttl.py [--leases 1000,500,250] [--minutes 4] [--conditions idle,busy,save,isolated] [--busy 25]
-                          [--heap-mb 1024] [--isolations 5] [--server 9.1]
+                          [--heap-mb 1024] [--isolations 5] [--server 9.1] [--adaptive] [--save-every 0]
   idle       nothing but a write every 20 ms in each cluster
   busy       and so many processes a core that compute all the time
   save       and a primary of each cluster saves all the time (BGSAVE), with a heap of so much
@@ -12,7 +12,8 @@ usage: bench/lease_ttl.py [--leases 1000,500,250] [--minutes 4] [--conditions id
              then asks another node. `outage_s`: from its first failed to its next good write
 
 `lapses`: leases that ended at a primary although nobody had died; `refused`: how often a writer was refused, or failed, in a
-row; `failovers`: primaries that were named. `steal`: the share of the time that the machine's host took away.
+row; `failovers`: primaries that were named. `leases_ms`: the shortest, median and longest lease of the primaries, looked at
+once a second. `steal`: the share of the time that the machine's host took away.
 """
 import argparse
 import contextlib
@@ -46,6 +47,8 @@ options.add_argument("--minutes", type=float, default=4, help="for each conditio
 options.add_argument("--conditions", type=conditions, default=",".join(CONDITIONS))
 options.add_argument("--busy", type=int, default=25)
 options.add_argument("--heap-mb", type=int, default=1024)
+options.add_argument("--save-every", type=float, default=0, help="seconds from one save to the next, at least")
+options.add_argument("--adaptive", action="store_true", help="with swim.adaptive-lease")
 options.add_argument("--isolations", type=int, default=5)
 options.add_argument("--server", default="9.1")
 
@@ -80,7 +83,7 @@ def grow(server, slots, heap_mb):
         wait_until(lambda: server.call(*words), "a larger heap")
 
 
-def watch(clusters, condition, minutes, saving):
+def watch(clusters, condition, chosen, saving):
     """The same minutes for all of them."""
     from harness import Writer
 
@@ -90,10 +93,18 @@ def watch(clusters, condition, minutes, saving):
     primaries = {lease: [primary for primary, _, _ in cluster.shards()] for lease, cluster in clusters.items()}
     before = {lease: counts(cluster, primaries[lease]) for lease, cluster in clusters.items()}
     machine_before, began = times_of_the_machine(), time.monotonic()
-    while time.monotonic() < began + minutes * 60:
-        for server in saving:
-            with contextlib.suppress(OSError):  # cut off with its lease
-                server.ask("BGSAVE")  # refused while the last one is under way
+    lengths, look_at, save_at = {lease: [] for lease in clusters}, began, began
+    while (now := time.monotonic()) < began + chosen.minutes * 60:
+        if now >= save_at:
+            save_at = now + chosen.save_every
+            for server in saving:
+                with contextlib.suppress(OSError):  # cut off with its lease
+                    server.ask("BGSAVE")  # refused while the last one is under way
+        if now >= look_at:
+            look_at = now + 1
+            for lease, some in primaries.items():
+                with contextlib.suppress(OSError):
+                    lengths[lease] += [int(primary.fields("INFO", "swim")["swim_lease_ms"]) for primary in some]
         time.sleep(0.1)
     spent, machine_after = time.monotonic() - began, times_of_the_machine()
     steal = (machine_after[1] - machine_before[1]) / (machine_after[0] - machine_before[0])
@@ -104,6 +115,7 @@ def watch(clusters, condition, minutes, saving):
         outages = [outage.seconds for outage in writers[lease].outages if outage.seconds is not None]
         found.append({
             "condition": condition, "lease_ms": lease, "seconds": round(spent, 1),
+            "leases_ms": [which(lengths[lease]) for which in (min, statistics.median, max)],
             "lapses": changed["lapses"], "lapses_per_hour": round(changed["lapses"] / spent * 3600, 1),
             "failovers": changed["failovers"], "writes": writers[lease].writes, "refused": len(outages),
             "longest_refusal_s": round(max(outages, default=0), 3),
@@ -149,7 +161,8 @@ def measure(chosen):
     from network import Network
     from processes import new_folder, spawn
 
-    clusters = {lease: Network(6, trace=False, config={"swim.lease-ttl-ms": lease}) for lease in chosen.leases}
+    config = {"swim.adaptive-lease": "yes"} if chosen.adaptive else {}
+    clusters = {lease: Network(6, trace=False, config=config | {"swim.lease-ttl-ms": lease}) for lease in chosen.leases}
     for lease, cluster in clusters.items():
         cluster.start().create(replicas=1)
         progress(f"T = {lease} ms: formed")
@@ -169,7 +182,7 @@ def measure(chosen):
                 grow(primary, slots, chosen.heap_mb)
                 cluster.wait_replicated()
                 saving.append(primary)
-        found += watch(clusters, condition, chosen.minutes, saving)
+        found += watch(clusters, condition, chosen, saving)
         for process in busy:
             process.kill()
             process.wait()
@@ -187,7 +200,7 @@ def main():
 
     report = {"bench": "lease_ttl", "server": chosen.server, "machine": machine(), "heap_mb": chosen.heap_mb, "busy": chosen.busy}
     try:
-        print(json.dumps(report | {"runs": measure(chosen)}, indent=2))
+        print(json.dumps(report | {"adaptive": chosen.adaptive, "runs": measure(chosen)}, indent=2))
     except Skipped as reason:
         sys.exit(f"{reason}")
 

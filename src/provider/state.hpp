@@ -326,6 +326,7 @@ struct Provider::State {
   std::vector<NodeId> silent_voters(Instant now) const;
   bool log_outlives_leader(const std::vector<NodeId>& silent) const;
   void publish_status(Instant now);
+  bool is_silent(Instant now, const swim::MemberView& view) const;
   contract::Health health_of(Instant now, const swim::MemberView& view) const;
   void refresh_policies(Instant now, const std::vector<swim::MemberView>& views);
   void on_peer_lease(Instant now, const NodeId& node, bool ended);

@@ -35,6 +35,13 @@ std::uint64_t digest_of(const contract::Member& member, std::uint64_t before) {
 }
 }  // namespace
 
+// For half of its lease.
+bool Provider::State::is_silent(Instant now, const swim::MemberView& view) const {
+  const auto* seat = own_seat();
+  const auto lease = seat == nullptr ? settings.shard_log.lease_ttl : seat->lease_of(view.record.id, now);
+  return view.heard_at + lease / 2 <= now;
+}
+
 // Inside a shard leases alone say FAIL (rule L10), SWIM says PFAIL; across shards SWIM and evidence say both.
 // A lease that ended while its holder still talks is a node that starts or stalls: FAIL only after 2 T, or a
 // restart of everything would be a storm of failovers.
@@ -49,7 +56,7 @@ contract::Health Provider::State::health_of(Instant now, const swim::MemberView&
         lease != peer_leases.end() && lease->second.asserted + std::max(evidence_horizon, ttl * 3) <= now;
     if (lease != peer_leases.end() && lease->second.ended && !withdrawn) {
       const bool still_proven = lease->second.asserted + evidence_interval * 3 > now;
-      if (status == swim::Status::left || has_died(view.record) || view.heard_at + ttl / 2 <= now ||
+      if (status == swim::Status::left || has_died(view.record) || is_silent(now, view) ||
           (still_proven && lease->second.since + ttl * 2 <= now)) {
         return contract::Health::fail;
       }
@@ -148,7 +155,7 @@ void Provider::State::on_lease_evidence(Instant now, const NodeId& sender,
 // Shard evidence for everybody: this life of the node is over. Only of a node that is silent as well.
 void Provider::State::accuse(Instant now, const NodeId& node) {
   const auto view = swim->find(node);
-  if (!view || node == record.node || view->heard_at + settings.shard_log.lease_ttl / 2 > now) return;
+  if (!view || node == record.node || !is_silent(now, *view)) return;
   if (view->record.status == swim::Status::alive || view->record.status == swim::Status::suspect) {
     swim->confirm_dead(now, node, view->record.life);
   }

@@ -33,6 +33,7 @@ void add_seat(InfoFields& fields, const shard_log::ShardLog& seat) {
   add(fields, "log_settled", status.settled);
   add(fields, "log_shown", status.shown);
   add(fields, "log_has_majority", status.has_majority_contact ? 1 : 0);
+  add(fields, "lease_ms", static_cast<std::uint64_t>(status.lease_length.ms()));
 }
 
 void add_security(InfoFields& fields, const BusSecurity& security) {

@@ -15,6 +15,7 @@ ShardLog::State::State(const Settings& settings_in, const Seat& seat_in, Instant
       terms{settings_in.lease_ttl, settings_in.drift_ppm, settings_in.slack},
       clock(now),
       promise(settings_in.drift_ppm),
+      punctuality(settings_in.delays_remembered),
       pulse_at(now),
       request_at(now),
       poke_at(now) {

@@ -23,7 +23,8 @@ Instant ShardLog::State::stand_at() const {
   if (!may_lead() || leading() != nullptr || standing() != nullptr) return Instant::never();
   if (lease_released && lone_voter()) return Instant::never();
   if (seat.stands_in) return stand_in_stands_at();
-  const auto free = std::max({promise.free_at(), not_before, heard_at + settings.lease_ttl});
+  const auto lease = followed_lease();
+  const auto free = std::max({promise.free_at(), not_before, heard_at + lease});
   if (lone_voter()) return free;
   auto place = rank;
   if (!rank_advised) {
@@ -33,7 +34,7 @@ Instant ShardLog::State::stand_at() const {
   if (!seat.has_core || lease_released) place += rank_without_core;
   // Everybody hears of it at one moment, and the best replica need not be sure that it is the only one.
   if (leader_fell()) return free + fraction(16) * std::min(std::max(place, 1U) - 1, ranks_max);
-  return free + fraction(16) * std::min(place, ranks_max) + stand_jitter;
+  return free + lease / 16 * std::min(place, ranks_max) + std::min(stand_jitter, lease / 32);
 }
 
 Ballot ShardLog::State::next_ballot() const {
@@ -254,7 +255,7 @@ void ShardLog::State::lead(Instant now) {
   if (candidate.released_until > now && !seat.stands_in)
     office.table.suspect(seat.node, candidate.released_until);
   office.table.lives(seat.node, seat.start);
-  if (leader_ballot.round != 0 && leader_ballot.node != seat.node && now - heard_at >= fraction(2) &&
+  if (leader_ballot.round != 0 && leader_ballot.node != seat.node && now - heard_at >= followed_lease() / 2 &&
       heard_at > Instant::long_ago()) {
     office.predecessor = leader_ballot.node;
   }
@@ -273,6 +274,7 @@ void ShardLog::State::lead(Instant now) {
 void ShardLog::State::take_office(Instant now, Leader& fresh) {
   fresh.since = now;
   fresh.heartbeat_at = now;
+  fresh.lease = settings.lease_ttl;
   fresh.logged = registers.newest();
   for (Revision revision = registers.revision() + 1; revision <= log.last(); ++revision) {
     const auto* entry = log.at(revision);

@@ -45,7 +45,7 @@ Append ShardLog::State::blank_append(Instant now, const Leader& office) const {
   append.epoch = configuration.epoch;
   append.ballot = office.ballot;
   append.sent = now;
-  append.ttl = settings.lease_ttl;
+  append.ttl = office.lease;
   append.committed = registers.revision();
   append.settled = settled;
   return append;
@@ -69,19 +69,22 @@ void ShardLog::State::step_aside(Instant now) {
 bool ShardLog::State::waits_its_turn(const Leader& office, const Peer& peer, Instant now) const {
   if (peer.voter.role != Role::witness) return false;
   const auto members = std::ranges::count(configuration.voters, Role::data, &Voter::role);
-  if (members >= 3) return now < peer.told_at + idle_pace() * 3 - interval() / 2;
+  if (members >= 3) return now < peer.told_at + beat(office) * 6 - beat(office) / 2;
   Instant newest = Instant::long_ago();
   for (const auto& [node, other] : office.peers) {
     if (other.voter.role != Role::witness || node == peer.voter.node) continue;
     if (std::pair(other.told_at, node) < std::pair(peer.told_at, peer.voter.node)) return true;
     newest = std::max(newest, other.told_at);
   }
-  return now < newest + idle_pace() - interval() / 2;
+  return now < newest + beat(office) * 2 - beat(office) / 2;
 }
 
 void ShardLog::State::heartbeat(Instant now) {
   auto& office = *leading();
-  office.heartbeat_at = now + interval();
+  punctuality.note(now, now - office.heartbeat_at);
+  const auto beat_before = beat(office);
+  const bool adapted = adapt_lease(now);  // everybody is told, before what was given so far runs out
+  office.heartbeat_at = now + std::min(beat(office), beat_before);
   // A Seal that cannot be committed anew: a part of the voters has gone on to e+1, and those who support this
   // leader are missing there.
   if (office.finishing && !office.install && now - office.since > settings.lease_ttl * 2) {
@@ -108,8 +111,8 @@ void ShardLog::State::heartbeat(Instant now) {
   });
   for (auto& [node, peer] : office.peers) {
     const bool heard = peer.heard >= peer.told_at;
-    if (heard && now < peer.told_at + idle_pace() - interval() / 2) continue;
-    if (all_heard && waits_its_turn(office, peer, now)) continue;
+    const bool rests = heard && now < peer.told_at + beat(office) * 2 - beat(office) / 2;
+    if (!adapted && (rests || (all_heard && waits_its_turn(office, peer, now)))) continue;
     out.send(node, blank_append(now, office));
     note_told(now, peer);
   }
@@ -200,7 +203,8 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Appended& messag
   peer.epoch = message.epoch;
   if (message.epoch < configuration.epoch) return;
   if (message.supports && message.sent <= now && message.sent >= office->since) {
-    peer.supported = std::max(peer.supported, message.sent);
+    peer.supported = std::max(peer.supported, as_of_full_length(*office, message.sent));
+    punctuality.note(now, now - message.sent);
   }
   if (!peer.committed) peer.retry_at = now;
   peer.committed =
@@ -213,14 +217,14 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Appended& messag
     peer.retry_at = now + interval();
   }
   // Every second heartbeat is for who has not answered. When all have, the leader sleeps through it.
-  const auto beat = office->heartbeat_at - interval();
+  const auto last_beat = office->heartbeat_at - beat(*office);
   const auto rests = [&](const auto& entry) {
     const Peer& other = entry.second;
-    return other.heard >= other.told_at && (other.told_at == beat || other.voter.role == Role::witness);
+    return other.heard >= other.told_at && (other.told_at == last_beat || other.voter.role == Role::witness);
   };
   if (office->active && office->changes.empty() && std::ranges::all_of(office->peers, rests) &&
-      peer.told_at == beat) {
-    office->heartbeat_at = beat + idle_pace();
+      peer.told_at == last_beat) {
+    office->heartbeat_at = last_beat + beat(*office) * 2;
     serve_own_core(now);
   }
   advance(now);

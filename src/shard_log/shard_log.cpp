@@ -255,6 +255,7 @@ Status ShardLog::status() const {
   status.shown = state.shown;
   status.lease_until = state.holder.until();
   status.leader_deadline = leader_deadline();
+  status.lease_length = lease_of(state.leader.value_or(NodeId{}), state.clock);
   status.has_majority_contact = has_majority_contact();
   return status;
 }

@@ -27,6 +27,8 @@ namespace vswim::shard_log {
 
 struct Settings {
   Duration lease_ttl = seconds(1);  // T
+  bool adaptive_lease = false;      // a leader gives leases of T/4 to T, by how punctual its members are
+  Duration delays_remembered = seconds(300);
   std::int64_t drift_ppm = 10'000;  // largest rate error of each clock: 1 %
   Duration slack = milliseconds(10);
   std::uint32_t heartbeats_per_lease = 8;       // heartbeat interval T/8
@@ -142,6 +144,7 @@ struct Status {  // for INFO and the simulator's checkers; a copy, never a decis
   Revision shown = 0;
   Instant lease_until{};              // of this node's Core; long_ago when none
   Instant leader_deadline{};          // D of rule L2 when leading
+  Duration lease_length;              // under the present leader
   bool has_majority_contact = false;  // leading or hearing from a leader
 };
 
@@ -209,7 +212,8 @@ class ShardLog {
   bool votes() const;
   Instant leader_deadline() const;
   bool has_majority_contact() const;
-  bool answers(const NodeId& node, Instant now) const;  // to this node, the leader
+  bool answers(const NodeId& node, Instant now) const;       // to this node, the leader
+  Duration lease_of(const NodeId& node, Instant now) const;  // T, or less if it leads so or just did
   const Seat& seat() const;
   std::vector<Register> registers() const;  // committed state
   std::vector<Record> whole_state() const;  // what a compaction of the node's file must keep of this seat

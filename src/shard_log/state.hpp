@@ -7,6 +7,7 @@
 //   voter.cpp           answers to leaders and candidates: promises, support, acceptance (L1, L7, L9)
 //   election.cpp        pre-vote, prepare, adoption (the no-op, S1)
 //   replication.cpp     the leader's entries, heartbeats, commit (L2)
+//   lease_length.cpp    leases shorter than T where members are punctual
 //   settlement.cpp      the leader's book of leases: grants, settled, ended (L3, L4, L10), transfer (L9)
 //   member.cpp          this node's Core: lease, notifications, proposals (L4b, L5, L8)
 //   seal.cpp            seal, copy, start (S1 to S5)
@@ -33,6 +34,7 @@
 #include "shard_log/log.hpp"
 #include "shard_log/outbox.hpp"
 #include "shard_log/promise.hpp"
+#include "shard_log/punctuality.hpp"
 #include "shard_log/quorum.hpp"
 #include "shard_log/reconfiguration.hpp"
 #include "shard_log/register_state.hpp"
@@ -59,7 +61,7 @@ struct Candidate {
 struct Peer {  // a member as its leader sees it
   Voter voter;
   Epoch epoch;
-  Instant supported = Instant::long_ago();  // L2: send time of the newest heartbeat of this ballot it acked
+  Instant supported = Instant::long_ago();  // L2: it supports this ballot for T from then
   Instant heard = Instant::long_ago();
   std::optional<Revision> committed;  // where entries can begin for it
   Revision matched = 0;               // durable there under this ballot
@@ -112,6 +114,8 @@ struct Leader {
   std::optional<InstallRound> install;
   std::optional<Transfer> transfer;
   Instant heartbeat_at;
+  Duration lease;  // what heartbeats bind for, T at most, since
+  Instant lease_since = Instant::long_ago();
   std::map<NodeId, RegisterState::Newest> logged;         // newest proposal in the log, by proposer
   std::deque<std::pair<Revision, Instant>> commit_times;  // of what somebody with a lease may still not show
   std::optional<NodeId> predecessor;                      // led before us, and was not heard of since
@@ -190,6 +194,14 @@ struct ShardLog::State {
   Epoch told_epoch;  // of the last ConfigurationChanged
   Epoch waited_for;  // an Install of this epoch was waited for
 
+  // leases shorter than T
+  Punctuality punctuality;
+  struct {
+    NodeId leader;
+    Duration lease;
+    Instant told_at;
+  } last_short{};  // the last leader that had any, and its last heartbeat
+
   // stand-ins
   std::set<NodeId> stand_ins;               // members whose newest word came from theirs
   Instant called_at = Instant::long_ago();  // of a stand-in: since when a living member looks for a leader
@@ -231,6 +243,7 @@ struct ShardLog::State {
   // Who answers is asked every second time only, so that a leader finds out within T/8 that an answer is
   // missing, and an idle shard costs half of that.
   Duration idle_pace() const { return interval() * 2; }
+  Duration beat(const Leader& office) const { return office.lease / settings.heartbeats_per_lease; }
   Duration fraction(std::int64_t part) const { return settings.lease_ttl / part; }
   Leader* leading() { return std::get_if<Leader>(&role); }
   const Leader* leading() const { return std::get_if<Leader>(&role); }
@@ -343,6 +356,14 @@ struct ShardLog::State {
   void take_proposals(Instant now, const NodeId& proposer, StartNonce start, ProposalSequence after,
                       const std::vector<Proposal>& proposals);
   void on(Instant now, const NodeId& from, const Propose& message);
+
+  // ---- lease_length.cpp
+  Duration shortest_lease() const;
+  Duration wanted_lease(Instant now) const;
+  bool adapt_lease(Instant now);  // true: it has changed
+  Instant as_of_full_length(const Leader& office, Instant sent) const;
+  void note_lease(Instant now, const NodeId& from, Duration lease);
+  Duration followed_lease() const;  // of the heartbeat that was heard last
 
   // ---- settlement.cpp
   void on(Instant now, const NodeId& from, const LeaseRequest& message);

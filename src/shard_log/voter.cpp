@@ -60,6 +60,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Append& message)
     vow_record(PromiseRecord{message.ballot});
   }
   follow(now, from, message.ballot);
+  note_lease(now, from, message.ttl);
   if (!silent) {
     if (promise.raise_ttl(message.ttl)) vow_record(TtlRecord{message.ttl});
     promise.support(now, message.ballot, message.ttl);

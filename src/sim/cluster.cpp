@@ -121,6 +121,7 @@ NodeIndex Cluster::add_node() {
   config.index = static_cast<NodeIndex>(nodes_.size());
   config.bus = bus_address(addresses_given_++);
   config.lease_ttl = settings_.lease_ttl;
+  config.adaptive_lease = settings_.adaptive_lease;
   config.advises_witnesses = settings_.advises_witnesses;
   config.tolerated_losses = settings_.tolerated_losses;
   config.shards = settings_.shards;

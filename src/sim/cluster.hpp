@@ -24,6 +24,7 @@ namespace vswim::sim {
 struct ClusterSettings {
   std::uint64_t seed = 1;
   Duration lease_ttl = seconds(1);
+  bool adaptive_lease = false;
   std::uint32_t extreme_clock_ppm = 700'000;  // how often a clock is as wrong as it may be
   std::int64_t clock_error_ppm = 10'000;      // the protocol assumes no more than 1 % of every clock
   bool advises_witnesses = false;             // Cores tell who had better not be one

@@ -19,6 +19,8 @@ constexpr std::uint32_t late_notice_ppm = 250'000;
 provider::Settings provider_settings(const NodeConfig& config) {
   provider::Settings settings;
   settings.shard_log.lease_ttl = config.lease_ttl;
+  settings.shard_log.adaptive_lease = config.adaptive_lease;
+  settings.shard_log.delays_remembered = config.lease_ttl * 2;  // so that leases change often in a run
   settings.shard_log.tolerated_losses = config.tolerated_losses;
   settings.advertised.port = config.bus.port;
   settings.seeds = config.seeds;

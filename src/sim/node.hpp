@@ -35,6 +35,7 @@ struct NodeConfig {
   std::uint16_t client_port = 6379;
   std::vector<Address> seeds;
   Duration lease_ttl = seconds(1);
+  bool adaptive_lease = false;
   bool replica_no_failover = false;
   bool serve_without_majority = false;
   bool advises_witnesses = false;

@@ -25,6 +25,8 @@ constexpr std::uint64_t advises_witnesses_every = 8, advised_seed = 5;
 constexpr std::uint64_t shutdowns_every = 4, shutdowns_seed = 3;
 // And of one in so many primaries come back with less while no replica can say that it has more.
 constexpr std::uint64_t returns_every = 4, returns_seed = 2;
+// And of one in so many leases follow how punctual the members are.
+constexpr std::uint64_t adaptive_every = 5, adaptive_seed = 1;
 constexpr std::uint32_t machines_max = 12;  // more would only be slower
 
 Shape draw_shape(Rng& rng) {
@@ -58,6 +60,7 @@ class Run {
     world.seed = rng_.next();
     world.clock_error_ppm = settings_.clock_error_ppm;
     world.advises_witnesses = settings_.seed % advises_witnesses_every == advised_seed;
+    world.adaptive_lease = settings_.seed % adaptive_every == adaptive_seed;
     world.tolerated_losses = settings_.tolerated_losses;
     world.confirms = settings_.confirms;
     world.needs_replica = settings_.seed % 2 == 0;
@@ -96,7 +99,8 @@ class Run {
 
  private:
   void describe(const ClusterSettings& world, const Shape& shape, const Profile& profile) {
-    conditions_ = "T=" + std::to_string(world.lease_ttl.ms()) + "ms shards=";
+    conditions_ = "T=" + std::to_string(world.lease_ttl.ms()) +
+                  (world.adaptive_lease ? "ms adaptive" : "ms") + " shards=";
     for (const auto count : shape.data_nodes) conditions_ += std::to_string(count) + ",";
     conditions_ +=
         " " + profile.name + (profile.crashes ? " crashes" : "") + (profile.shutdowns ? " shutdowns" : "") +

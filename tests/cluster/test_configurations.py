@@ -81,7 +81,7 @@ def test_every_setting_as_an_argument_and_in_the_file():
         raise Skipped("about the module")
     settings = {
         "seeds": f"{HOST}:7000", "bind": HOST, "cluster-name": "ours", "lease-ttl-ms": 700, "core-stall-limit-ms": 5000,
-        "tolerated-losses": 1, "migration-bytes-per-second": "10mb",
+        "adaptive-lease": "yes", "tolerated-losses": 1, "migration-bytes-per-second": "10mb",
     }  # fmt: skip
     wanted = settings | {"migration-bytes-per-second": 10 << 20}
     for server in (

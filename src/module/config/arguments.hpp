@@ -26,6 +26,7 @@ struct OwnSettings {
   bool serve_without_majority = false;
   bool rebalance = false;
   bool keeper = false;
+  bool adaptive_lease = false;
   bool slots = false, arbiter = false;
   std::int64_t sentinel_port = 0;
   std::string sentinel_name, sentinel_password, sentinel_reconfig_script;
@@ -94,6 +95,8 @@ inline constexpr Setting own_settings[] = {
      "nodes with another name stay out; needs a secret"},
     {"lease-ttl-ms", NumberSetting{&OwnSettings::lease_ttl_ms, 1'000, 100, 60'000}, Changed::by_restart,
      "a primary without contact serves for so long; the loss of a machine costs a little more"},
+    {"adaptive-lease", YesNoSetting{&OwnSettings::adaptive_lease, false}, Changed::by_restart,
+     "while a shard's servers are punctual, its lease is [down to a quarter of that](#a-shorter-lease)"},
     {"tolerated-losses", NumberSetting{&OwnSettings::tolerated_losses, 2, 1, 2}, Changed::by_restart,
      "how many voters a shard may lose [at the same moment](#how-many-servers-may-fail); the same on all "
      "nodes"},

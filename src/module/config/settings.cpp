@@ -114,6 +114,7 @@ runtime::NodeSettings Settings::for_node() const {
   runtime::NodeSettings settings;
   auto& provider = settings.provider;
   provider.shard_log.lease_ttl = milliseconds(own.lease_ttl_ms);
+  provider.shard_log.adaptive_lease = own.adaptive_lease;
   provider.shard_log.core_stall_limit = milliseconds(own.core_stall_limit_ms);
   provider.shard_log.tolerated_losses = static_cast<std::size_t>(own.tolerated_losses);
   provider.advertised = announced_bus();

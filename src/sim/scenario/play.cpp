@@ -26,6 +26,8 @@ constexpr Term terms[] = {
      [](Setting& setting, const Words& words) { setting.world.seed = number_of(words[0]); }},
     {{"ttl <duration>", "the lease T of every node"},
      [](Setting& setting, const Words& words) { setting.world.lease_ttl = duration_of(words[0]); }},
+    {{"adaptive lease", "every node has swim.adaptive-lease, and remembers delays for 2 T to 4 T"},
+     [](Setting& setting, const Words&) { setting.world.adaptive_lease = true; }},
     {{"arbiters <number>", "empty nodes besides the shards"},
      [](Setting& setting, const Words& words) {
        setting.shape.arbiters = static_cast<std::uint32_t>(number_of(words[0]));
