@@ -6,6 +6,7 @@ import shutil
 import signal
 
 from clusters import survives_a_loss
+from disks import Disk
 from harness import NATIVE, Cluster, Server, Skipped, check, equal, main, new_folder, wait_until
 
 LONG_LEASE = {"swim.lease-ttl-ms": 20_000}
@@ -16,11 +17,14 @@ def shard(servers, replicas, config):
     """One primary with so many replicas; the other servers have no data."""
     if NATIVE:
         raise Skipped("native servers have no keeper")
-    cluster = Cluster(servers, config=config).start()
-    cluster.create_small(cluster[:1], [(replica, cluster[0]) for replica in cluster[1:1 + replicas]])
+    return formed(Cluster(servers, config=config), replicas)
+
+
+def formed(cluster, replicas):
+    cluster.start().create_small(cluster[:1], [(replica, cluster[0]) for replica in cluster[1:1 + replicas]])
     equal(cluster[0].call("SET", "key", "value"), "OK", "a write")
     cluster.wait_replicated()
-    if servers > 2:
+    if len(cluster) > 2:
         wait_until(lambda: survives_a_loss(cluster[0]), "the shard has its voters", 60)
     return cluster
 
@@ -119,5 +123,24 @@ def test_two_servers_alone():
         takes_over(cluster[1])
 
 
+def test_its_disk_fails():
+    """It gives no vote that it cannot write down, and ends. The server that comes back on a sound disk has that vote."""
+    if NATIVE:
+        raise Skipped("native servers have no keeper")
+    cluster = Cluster(3, config={"swim.lease-ttl-ms": 2_000})
+    disk = Disk(cluster[2], "preload")
+    with formed(cluster, 1):
+        primary, replica, witness = cluster
+        kill(witness)
+        disk.fail()
+        primary.lose()
+        ends(witness, "when it cannot write")
+        check("cannot be written any more" in witness.log(), "the log says why")
+        equal(replica.role(), "slave", "the role of the replica, with one vote of three")
+        disk.mend()
+        witness.start()
+        takes_over(replica)
+
+
 if __name__ == "__main__":
-    main(test_it_makes_way, test_it_has_the_newest_secret, test_two_servers_alone)
+    main(test_it_makes_way, test_it_has_the_newest_secret, test_two_servers_alone, test_its_disk_fails)
