@@ -130,6 +130,11 @@ const contract::Member* ClusterView::member(const NodeId& id) const {
   return found == members_.end() ? nullptr : &found->second;
 }
 
+bool ClusterView::is_alive(const NodeId& id) const {
+  const auto* found = member(id);
+  return found != nullptr && found->health != contract::Health::fail;
+}
+
 const std::vector<NodeId>& ClusterView::members_of(const ShardId& shard) const {
   static const std::vector<NodeId> nobody;
   const auto found = by_shard_.find(shard);

@@ -54,6 +54,7 @@ class ClusterView {
   const ShardId& own_shard() const { return own_shard_; }
   const std::map<NodeId, contract::Member>& members() const { return members_; }
   const contract::Member* member(const NodeId& id) const;
+  bool is_alive(const NodeId& id) const;                              // known, and not FAIL
   const std::vector<NodeId>& members_of(const ShardId& shard) const;  // ascending ids
   const std::map<ShardId, std::vector<NodeId>>& shards() const { return by_shard_; }
   const NodeInfo* info(const NodeId& id) const;

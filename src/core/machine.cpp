@@ -82,7 +82,7 @@ bool Machine::speaks_for_another(const NodeId& from, const ShardId& shard) const
 std::vector<NodeId> Machine::reachable_peers() const {
   std::vector<NodeId> peers;
   for (const auto& id : view.members_of(view.own_shard())) {
-    if (id != view.self() && view.member(id)->health != contract::Health::fail) peers.push_back(id);
+    if (id != view.self() && view.is_alive(id)) peers.push_back(id);
   }
   return peers;
 }

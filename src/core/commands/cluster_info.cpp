@@ -79,8 +79,8 @@ std::string automatic_failover(const Machine& m, const std::string& log) {
     if (id == m.view.primary_of(shard)) continue;
     const auto* info = m.view.info(id);
     const auto offset = m.view.offset(id);
-    replicas.push_back({m.view.member(id)->health == contract::Health::fail, false,
-                        info != nullptr && info->no_failover, offset && offset->may_stand});
+    replicas.push_back(
+        {!m.view.is_alive(id), false, info != nullptr && info->no_failover, offset && offset->may_stand});
   }
   const auto cause = status::why_no_heir(std::move(replicas));
   if (cause == status::Cause::none) return log;

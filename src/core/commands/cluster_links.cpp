@@ -26,10 +26,7 @@ Reply link(const char* direction, const NodeId& peer, std::int64_t since_ms) {
 }  // namespace
 
 void note_links(Machine& m) {
-  const auto linked = [&](const NodeId& id) {
-    const auto* member = m.view.member(id);
-    return member != nullptr && id != m.view.self() && member->health != contract::Health::fail;
-  };
+  const auto linked = [&](const NodeId& id) { return id != m.view.self() && m.view.is_alive(id); };
   std::erase_if(m.linked_since, [&](const auto& entry) { return !linked(entry.first); });
   for (const auto& [id, member] : m.view.members()) {
     if (linked(id)) m.linked_since.emplace(id, m.now);

@@ -7,7 +7,7 @@ namespace vswim::core {
 namespace {
 
 const char* health_of(const Machine& m, const NodeId& id, bool primary) {
-  if (m.view.member(id)->health == contract::Health::fail) return "fail";
+  if (!m.view.is_alive(id)) return "fail";
   const auto* info = m.view.info(id);
   const bool loading = id == m.view.self() ? m.lacks_data() : info != nullptr && info->health == "loading";
   const bool own_shard = m.view.member(id)->shard == m.view.own_shard();

@@ -124,7 +124,7 @@ Reply start_manual_failover(Machine& m, bool force, bool takeover) {
     return Reply::error(orphan ? "ERR I'm a replica but my master is unknown to me"
                                : "ERR You should send CLUSTER FAILOVER to a replica");
   }
-  const bool gone = !m.is_peer(named->node) || m.view.member(named->node)->health == contract::Health::fail;
+  const bool gone = !m.is_peer(named->node) || !m.view.is_alive(named->node);
   if (gone && !force) {
     return Reply::error("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
   }

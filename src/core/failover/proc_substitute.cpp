@@ -27,18 +27,14 @@ void ask(Machine& m, const NodeId& node) {
       contract::SendToCore{node, status::encode_status(status::Question{status::of_a_substitute, false})});
 }
 
-bool is_alive(const Machine& m, const NodeId& node) {
-  const auto* member = m.view.member(node);
-  return member != nullptr && member->health != contract::Health::fail;
-}
-
 bool has_live_member(const Machine& m, const ShardId& shard) {
-  return std::ranges::any_of(m.view.members_of(shard), [&](const NodeId& node) { return is_alive(m, node); });
+  return std::ranges::any_of(m.view.members_of(shard),
+                             [&](const NodeId& node) { return m.view.is_alive(node); });
 }
 
 bool has_live_primary(const Machine& m, const ShardId& shard) {
   const auto node = m.view.primary_of(shard);
-  return node && is_alive(m, *node);
+  return node && m.view.is_alive(*node);
 }
 
 // A founder that died before it had claimed the slots has left a shard that substitutes for nobody.
@@ -69,7 +65,7 @@ void note_service(Machine& m) {
   }
   s.leaseless_since = Instant::never();
   const auto& named = m.log.primaryship();
-  if (!named || !is_alive(m, named->node)) return;
+  if (!named || !m.view.is_alive(named->node)) return;
   if (m.now > s.served_at + m.settings.lease_ttl * 2) s.served_since = m.now;
   s.served_at = m.now;
 }

@@ -73,9 +73,8 @@ void raise_fence(Machine& m, const JobId& id, const ExportRegister& reg, ExportJ
 
 // All of it is FAIL: a target that was never heard of need not be waited for.
 bool nobody_there(const Machine& m, const ShardId& shard) {
-  return std::ranges::all_of(m.view.members_of(shard), [&](const NodeId& id) {
-    return m.view.member(id)->health == contract::Health::fail;
-  });
+  return std::ranges::none_of(m.view.members_of(shard),
+                              [&](const NodeId& id) { return m.view.is_alive(id); });
 }
 
 void step_open(Machine& m, const JobId& id, const ExportRegister& reg, ExportJob& job) {

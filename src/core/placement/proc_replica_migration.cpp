@@ -19,11 +19,6 @@ constexpr Duration slotless_for = seconds(3);        // first seen without, then
 constexpr Duration consent_counts = seconds(1);      // of a question, by the asker's clock
 constexpr Duration consent_binds = seconds(60);      // above any move, by the clock of whoever gave it
 
-bool failed(const Machine& m, const NodeId& node) {
-  const auto* member = m.view.member(node);
-  return member == nullptr || member->health == contract::Health::fail;
-}
-
 // Replicas that a shard with slots has to have in a cluster that forms itself; elsewhere one, if it had one.
 std::size_t wanted(const Machine& m) {
   return m.settings.shards == 0 ? 1
@@ -81,7 +76,7 @@ void note_orphans(Machine& m, const Picture& picture) {
 bool may_migrate(const Machine& m) {
   if (!m.settings.allow_replica_migration || !m.is_replica_role() || !m.table.cluster_ok) return false;
   const auto& primary = m.log.primaryship()->node;
-  return may_move(m) && m.engine.report.is_replica && m.is_peer(primary) && !failed(m, primary);
+  return may_move(m) && m.engine.report.is_replica && m.is_peer(primary) && m.view.is_alive(primary);
 }
 
 std::size_t barrier(const Machine& m) {
@@ -115,7 +110,7 @@ void ask(Machine& m, const ShardId& to) {
 bool replicates_well(const Machine& m, const NodeId& node) {
   const auto offset = m.view.offset(node);
   const auto* info = m.view.info(node);
-  return !failed(m, node) && info != nullptr && info->health == "online" && offset && offset->may_stand;
+  return m.view.is_alive(node) && info != nullptr && info->health == "online" && offset && offset->may_stand;
 }
 
 bool may_leave(const Machine& m, const NodeId& node) {
@@ -131,7 +126,7 @@ bool may_leave(const Machine& m, const NodeId& node) {
 bool is_wanted(const Machine& m, const NodeId& node) {
   const auto& before = m.replica_move.coming;
   const bool another_comes =
-      before.node != node && m.now < before.until && !failed(m, before.node) && !m.is_peer(before.node);
+      before.node != node && m.now < before.until && m.view.is_alive(before.node) && !m.is_peer(before.node);
   const bool has_place = m.table.slotless ? may_keep_set(m, node) : m.reachable_peers().size() < wanted(m);
   return !another_comes && m.log.slots().owns_any() && has_place;
 }
@@ -152,7 +147,7 @@ void check_replica_migration(Machine& m) {
 void on_move_question(Machine& m, const NodeId& from, const MoveQuestion& question) {
   const bool free = m.primary_here && m.leased() && m.hand_over.phase == HandOverState::Phase::open &&
                     m.end.phase == EndState::Phase::idle;
-  if (question.shard != m.view.own_shard() || !free || failed(m, from)) return;
+  if (question.shard != m.view.own_shard() || !free || !m.view.is_alive(from)) return;
   const bool leaves = m.is_peer(from);
   if (leaves ? !may_leave(m, from) : !is_wanted(m, from)) return;
   (leaves ? m.replica_move.leaving : m.replica_move.coming) = {from, m.now + consent_binds};

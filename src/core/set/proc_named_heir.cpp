@@ -43,8 +43,7 @@ const char* parse(const Arguments& a, Options& options) {
 std::optional<NodeId> best_of(const Machine& m, std::vector<NodeId> replicas, bool named) {
   std::erase_if(replicas, [&](const NodeId& node) {
     const auto* info = m.view.info(node);
-    return info == nullptr || !info->takes_wishes || (info->no_failover && !named) ||
-           m.view.member(node)->health == contract::Health::fail;
+    return info == nullptr || !info->takes_wishes || (info->no_failover && !named) || !m.view.is_alive(node);
   });
   const auto best = std::ranges::max_element(replicas, {}, [&](const NodeId& node) {
     const auto told = m.view.offset(node).value_or(OffsetRegister{});

@@ -29,9 +29,8 @@ std::string keys_left(const Machine& m, Slot slot, const ShardId& owner) {
 
 // Nobody of that shard can hold a lease, and nobody can answer.
 bool gone(const Machine& m, const ShardId& shard) {
-  const auto& members = m.view.members_of(shard);
-  return std::all_of(members.begin(), members.end(),
-                     [&](const NodeId& id) { return m.view.member(id)->health == contract::Health::fail; });
+  return std::ranges::none_of(m.view.members_of(shard),
+                              [&](const NodeId& id) { return m.view.is_alive(id); });
 }
 
 void claim(Machine& m, const Take& take, ClaimNumber above) {

@@ -32,7 +32,7 @@ std::set<NodeId> all_others(const Machine& m) {
 }
 
 std::set<NodeId> one_of_each_other_shard(const Machine& m) {
-  const auto alive = [&](const NodeId& id) { return m.view.member(id)->health != contract::Health::fail; };
+  const auto alive = [&](const NodeId& id) { return m.view.is_alive(id); };
   std::set<NodeId> nodes;
   for (const auto& [shard, members] : m.view.shards()) {
     if (shard == m.view.own_shard()) continue;
@@ -92,10 +92,7 @@ void begin(Machine& m, Asking& asking, bool events) {
 
 void step(Machine& m, Asking& asking, bool events) {
   if (asking.number != 0) {
-    std::erase_if(asking.lacking, [&](const NodeId& node) {
-      const auto* member = m.view.member(node);
-      return member == nullptr || member->health == contract::Health::fail;
-    });
+    std::erase_if(asking.lacking, [&](const NodeId& node) { return !m.view.is_alive(node); });
   }
   if (asking.number != 0 && (asking.lacking.empty() || m.due(asking.limit))) {
     answer(m, asking, events, true);
