@@ -7,15 +7,17 @@
 namespace vswim::core {
 
 namespace {
-// Who has it says so at once; one that is behind is asked less often the longer it takes.
+// Who has it says so at once; one that is behind is asked again after as long as was waited before.
 constexpr Duration soonest = milliseconds(2), latest = milliseconds(50);
 }  // namespace
 
 bool ask_offsets(Machine& m, Instant since) {
-  const auto interval = std::clamp(m.now - since, soonest, latest);
-  if (!m.due(m.offsets.asked + interval)) return false;
-  m.offsets.asked = m.now;
-  m.in(interval);
+  auto& asked = m.offsets.asked;
+  const auto next = [&] { return asked + std::clamp(asked - since, soonest, latest); };
+  const bool first = asked < since && since <= m.now;  // nothing that was asked before counts
+  if (!first && !m.due(next())) return false;
+  asked = m.now;
+  m.wake_at(next());
   for (const auto& peer : m.reachable_peers()) m.send(peer, OffsetQuestion{m.view.own_shard()});
   return true;
 }

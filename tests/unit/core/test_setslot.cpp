@@ -271,6 +271,18 @@ TEST_CASE("SETSLOT waits for connected replicas, for TIMEOUT at most, and change
     cluster->engine(3).frozen = false;
     CHECK(migrating({}).first.empty());
   }
+  SECTION("a replica that is behind for a moment is asked again soon") {
+    cluster->engine(3).frozen = true;
+    cluster->core(0).command(cluster->now(), 9'001, {"SETSLOT", "7", "MIGRATING", id_of(*cluster, 1)},
+                             Caller{});
+    cluster->run_for(milliseconds(1));
+    cluster->core(0).on_engine(cluster->now(), cluster->engine(0).report);
+    cluster->run_for(milliseconds(5));
+    CHECK(mode(*cluster, 0) == SlotMode::stable);
+    cluster->engine(3).report.offset += 1'000;
+    cluster->core(3).on_engine(cluster->now(), cluster->engine(3).report);
+    CHECK(cluster->run_until([&] { return mode(*cluster, 0) == SlotMode::migrating; }, milliseconds(40)));
+  }
   cluster->cut(3, true);  // the replica, whose connection is still there
   SECTION("it is the error after two seconds, or TIMEOUT") {
     const auto [text, took] = migrating({});
