@@ -59,6 +59,7 @@ class LogView {
   // HARD.
   bool primary_right() const { return primary_taken_; }
   bool slot_right(Slot slot) const { return slots_taken_[slot]; }
+  SlotSet cuts() const { return slots_.cuts() | cuts_of(slots_taken_); }  // of entries and rights
 
   const std::optional<Primaryship>& primaryship() const { return primaryship_; }
   const SlotTable& slots() const { return slots_; }

@@ -1,7 +1,6 @@
 // This node's gossip registers, rewritten whenever they differ from what they are a projection of: settings
 // for the node's own, the settled shard log for the shard's (only its leased primary writes those).
 #include <algorithm>
-#include <array>
 #include <optional>
 
 #include "core/failover/standing.hpp"
@@ -13,41 +12,48 @@ namespace vswim::core {
 
 namespace {
 
+using ClaimsByBucket = decltype(ShardMeta::slots);
+
 constexpr Duration reply_limit = seconds(2);
 
-std::vector<ClaimedRange> projection(const Machine& m, std::uint16_t bucket) {
-  static constexpr Bucket empty{};
-  const auto* entries = m.log.slots().bucket(bucket);
-  const auto first = bucket_first(bucket);
-  auto lingering = m.lingering.claims.lower_bound(first);
-  const bool any = lingering != m.lingering.claims.end() && bucket_of(lingering->first) == bucket;
-  if (entries == nullptr && !any) return {};
-  std::array<std::optional<ClaimNumber>, bucket_slots> claims;  // of what is this shard's
-  for (std::uint16_t i = 0; i < bucket_slots; ++i) {
-    const auto slot = static_cast<Slot>(first + i);
-    const auto& entry = (entries != nullptr ? *entries : empty)[i];
-    const bool right = m.log.slot_right(slot), serves = state_serves(entry.state);
-    bool owns = state_owns(entry.state) && !serves;
-    ClaimNumber claim = entry.claim;
-    if (lingering != m.lingering.claims.end() && lingering->first == slot) {
-      const bool here = state_owns(entry.state) && (!serves || right);
-      owns = owns || !here;
-      if (!here) claim = lingering->second;
-      ++lingering;
-    }
-    if (!m.claims.yielding[slot] && (right || owns)) claims[i] = claim;
-  }
-  const auto claim_of = [&](Slot slot) { return claims[slot % bucket_slots]; };
-  std::vector<ClaimedRange> claimed;
-  for (const auto& range : runs(
-           first, static_cast<Slot>(first + bucket_slots - 1),
-           [&](Slot slot) { return claim_of(slot).has_value(); },
-           [&](Slot a, Slot b) { return claim_of(a) == claim_of(b); })) {
-    claimed.push_back({range, *claim_of(range.first)});
-  }
-  return claimed;
+// Under which claim a slot is published as this shard's.
+std::optional<ClaimNumber> published_claim(const Machine& m, Slot slot) {
+  if (m.claims.yielding[slot]) return std::nullopt;
+  const auto& entry = m.log.slots().at(slot);
+  if (m.log.slot_right(slot) || (state_owns(entry.state) && !state_serves(entry.state))) return entry.claim;
+  const auto& lingering = m.lingering.claims.at(slot);
+  return state_owns(lingering.state) ? std::optional(lingering.claim) : std::nullopt;
 }
 
+ClaimsByBucket projection(const Machine& m) {
+  auto cuts = m.log.cuts() | m.lingering.claims.cuts() | cuts_of(m.claims.yielding);
+  for (std::uint16_t b = 0; b < bucket_count; ++b) cuts.set(bucket_first(b));
+  ClaimsByBucket buckets;
+  for (const auto& range : stretches(cuts)) {
+    const auto claim = published_claim(m, range.first);
+    if (!claim) continue;
+    auto& claimed = buckets[bucket_of(range.first)];
+    if (!claimed.empty() && claimed.back().claim == *claim && claimed.back().range.last + 1 == range.first) {
+      claimed.back().range.last = range.last;
+    } else {
+      claimed.push_back({range, *claim});
+    }
+  }
+  return buckets;
+}
+
+// Text is made only of what differs.
+void add_changed_slots(const Machine& m, const ClaimsByBucket& slots, contract::Batch& batch) {
+  const auto* published = m.view.shard(m.view.own_shard());
+  for (const auto& [bucket, claimed] : slots) {
+    if (published != nullptr && published->slots.contains(bucket) && published->slots.at(bucket) == claimed)
+      continue;
+    const auto key = key_text(ShardSlotsKey{m.view.own_shard(), bucket});
+    batch.push_back({key, claimed_text(claimed), m.view.global().revision(key)});
+  }
+}
+
+// All but those of slots.
 std::map<std::string, std::string> desired_registers(const Machine& m) {
   std::map<std::string, std::string> desired;
   const auto& self = m.view.self();
@@ -64,20 +70,18 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   desired[key_text(ShardEpochKey{shard})] = std::to_string(m.epochs.own);
   if (auto last = status::failover_value(m)) desired[status::failover_key(shard)] = std::move(*last);
   if (const auto dealt = dealt_text(m)) desired[dealt_key(shard)] = *dealt;
-  for (std::uint16_t b = 0; b < bucket_count; ++b) {
-    if (const auto claimed = projection(m, b); !claimed.empty()) {
-      desired[key_text(ShardSlotsKey{shard, b})] = claimed_text(claimed);
-    }
-  }
   return desired;
 }
 
 void delete_others(const Machine& m, const ShardId& shard, const std::map<std::string, std::string>& desired,
-                   contract::Batch& batch) {
+                   const ClaimsByBucket& slots, contract::Batch& batch) {
   const auto prefix = "shard:" + shard.hex() + ":";
   const auto& live = m.view.global().live();
   for (auto it = live.lower_bound(prefix); it != live.end() && it->first.rfind(prefix, 0) == 0; ++it) {
-    if (desired.count(it->first) == 0) batch.push_back({it->first, std::nullopt, it->second.revision});
+    const auto key = parse_key(it->first);
+    const auto* of_slots = key ? std::get_if<ShardSlotsKey>(&*key) : nullptr;
+    const bool stays = of_slots != nullptr ? slots.contains(of_slots->bucket) : desired.contains(it->first);
+    if (!stays) batch.push_back({it->first, std::nullopt, it->second.revision});
   }
 }
 
@@ -92,7 +96,11 @@ void publish_registers(Machine& m) {
     const auto* present = m.view.global().value(key);
     if (present == nullptr || *present != value) batch.push_back({key, value, m.view.global().revision(key)});
   }
-  if (m.primary_here) delete_others(m, m.view.own_shard(), desired, batch);
+  if (m.primary_here) {
+    const auto slots = projection(m);
+    add_changed_slots(m, slots, batch);
+    delete_others(m, m.view.own_shard(), desired, slots, batch);
+  }
   if (batch.empty()) return;
   // Who hears the claims of a substitute must know that it is one, or it would give up its keys for them.
   const auto founding = founding_key(m.view.own_shard());
@@ -126,7 +134,7 @@ void publish_offset(Machine& m) {
 
 void delete_shard_registers(Machine& m, const ShardId& shard) {
   contract::Batch batch;
-  delete_others(m, shard, {}, batch);
+  delete_others(m, shard, {}, {}, batch);
   if (!batch.empty()) write_gossip(m, contract::Scope::global, std::move(batch));
 }
 

@@ -36,14 +36,13 @@ bool owns_slots(const Machine& m, const ShardId& shard) {
 
 bool may_follow_to(const Machine& m, const ShardId& shard) {
   const auto primary = m.view.primary_of(shard);
-  return shard != m.view.own_shard() && primary &&
-         m.view.member(*primary)->health != contract::Health::fail && owns_slots(m, shard);
+  return shard != m.view.own_shard() && primary && m.view.is_alive(*primary) && owns_slots(m, shard);
 }
 
 // Nothing of the slots that went is under way any more.
 bool at_rest(const Machine& m) {
   return m.engine.report.keys == 0 && m.slot_jobs.queue.empty() && m.takes.open.empty() &&
-         m.lingering.claims.empty();
+         !m.lingering.claims.owns_any();
 }
 
 // A primary alone in its shard is free.

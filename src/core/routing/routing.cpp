@@ -1,3 +1,4 @@
+// Every step decides about the first slot of each stretch only; at the end the others get the same.
 #include "core/routing/routing.hpp"
 
 #include <algorithm>
@@ -37,8 +38,23 @@ void add_routes(RoutingTable& table, const ClusterView& view, const Settings& se
   }
 }
 
-void add_published_owners(RoutingTable& table, const ClusterView& view) {
-  table.owner.fill(RoutingTable::unowned);
+SlotSet all_cuts(const ClusterView& view, const LogView& log, const RoutingFacts& facts) {
+  auto cuts = log.cuts() | cuts_of(facts.withheld) | cuts_of(facts.deleted);
+  for (const auto& [shard, slots] : facts.handed) cuts |= cuts_of(slots);
+  for (const auto& [id, logged] : log.imports()) cuts |= cuts_of(logged.value.slots);
+  for (const auto& [shard, meta] : view.shard_metas()) {
+    for (const auto& [bucket, ranges] : meta.slots) {
+      for (const auto& claimed : ranges) {
+        cuts.set(claimed.range.first);
+        cuts.set((claimed.range.last + 1U) % slot_count);
+      }
+    }
+  }
+  return cuts;
+}
+
+void add_published_owners(RoutingTable& table, const ClusterView& view, const SlotSet& cuts) {
+  for (const auto& range : table.stretches) table.owner[range.first] = RoutingTable::unowned;
   std::array<ClaimNumber, slot_count> best;  // of `owner`; unset where nobody owns
   const auto routes =
       static_cast<std::uint16_t>(std::min<std::size_t>(table.routes.size(), RoutingTable::unowned));
@@ -48,7 +64,8 @@ void add_published_owners(RoutingTable& table, const ClusterView& view) {
     for (const auto& [bucket, ranges] : meta->slots) {
       for (const auto& claimed : ranges) {
         const Claim claim{claimed.claim, table.routes[i].shard};
-        for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot) {
+        for (std::size_t slot = claimed.range.first; slot <= claimed.range.last;
+             slot = cuts._Find_next(slot)) {
           const auto owner = table.owner[slot];
           if (owner != RoutingTable::unowned && !outranks(claim, {best[slot], table.routes[owner].shard}))
             continue;
@@ -60,43 +77,42 @@ void add_published_owners(RoutingTable& table, const ClusterView& view) {
   }
 }
 
+SlotMode mode_of(SlotState state) {
+  switch (state) {
+    case SlotState::migrating: return SlotMode::migrating;
+    case SlotState::importing: return SlotMode::importing;
+    case SlotState::fenced: return SlotMode::fenced;
+    case SlotState::handed_over: return SlotMode::handed_over;
+    default: return SlotMode::stable;
+  }
+}
+
 void add_own_slots(RoutingTable& table, const LogView& log, const RoutingFacts& facts) {
-  table.mode.fill(SlotMode::stable);
-  table.peer.fill(RoutingTable::unowned);
   const auto route_of = [&](const ShardId& shard) {
     const auto found = std::find_if(table.routes.begin(), table.routes.end(),
                                     [&](const Route& route) { return route.shard == shard; });
     return found == table.routes.end() ? RoutingTable::unowned
                                        : static_cast<std::uint16_t>(found - table.routes.begin());
   };
-  table.served.fill(false);
   table.settling.reset();
-  for (std::uint16_t b = 0; b < bucket_count; ++b) {
-    const auto* entries = log.slots().bucket(b);
-    if (entries == nullptr) continue;
-    for (std::uint16_t i = 0; i < bucket_slots; ++i) {
-      const Slot slot = bucket_first(b) + i;
-      const auto state = (*entries)[i].state;
-      if (state == SlotState::migrating) table.mode[slot] = SlotMode::migrating;
-      if (state == SlotState::importing) table.mode[slot] = SlotMode::importing;
-      if (state == SlotState::fenced) table.mode[slot] = SlotMode::fenced;
-      if (state == SlotState::handed_over) table.mode[slot] = SlotMode::handed_over;
-      if (table.mode[slot] != SlotMode::stable) table.peer[slot] = route_of((*entries)[i].peer);
-      if (!facts.primary_here || facts.withheld[slot]) continue;
-      if (!log.slot_right(slot)) {
-        table.settling[slot] = state_serves(state);
-        if (state_serves(state) && table.owner[slot] == RoutingTable::unowned)
-          table.owner[slot] = table.own_route;
-        continue;
-      }
-      table.served[slot] = true;
+  for (const auto& range : table.stretches) {
+    const Slot slot = range.first;
+    const auto& entry = log.slots().at(slot);
+    table.mode[slot] = mode_of(entry.state);
+    table.peer[slot] = table.mode[slot] == SlotMode::stable ? RoutingTable::unowned : route_of(entry.peer);
+    const bool here = table.primary_here && !facts.withheld[slot];
+    table.served[slot] = here && log.slot_right(slot);
+    if (table.served[slot]) {
       table.owner[slot] = table.own_route;
+    } else if (here && state_serves(entry.state)) {
+      add_range(table.settling, range);
+      if (table.owner[slot] == RoutingTable::unowned) table.owner[slot] = table.own_route;
     }
   }
 }
 
 void drop_deleted(RoutingTable& table, const RoutingFacts& facts) {
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
+  for (const auto& [slot, last] : table.stretches) {
     if (facts.deleted[slot] && !table.served[slot] && table.owner[slot] == table.own_route)
       table.owner[slot] = RoutingTable::unowned;
   }
@@ -107,7 +123,7 @@ void add_handed(RoutingTable& table, const RoutingFacts& facts) {
   for (std::uint16_t i = 0; i < table.routes.size(); ++i) {
     const auto found = facts.handed.find(table.routes[i].shard);
     if (found == facts.handed.end()) continue;
-    for (std::size_t slot = 0; slot < slot_count; ++slot) {
+    for (const auto& [slot, last] : table.stretches) {
       const bool gone = !table.served[slot] && table.mode[slot] != SlotMode::fenced;
       const auto owner = table.owner[slot];
       if (found->second[slot] && gone && (owner == RoutingTable::unowned || owner == table.own_route))
@@ -131,30 +147,28 @@ void add_state(RoutingTable& table, const ClusterView& view, const Settings& set
     const auto* primary = view.member(table.routes[i].primary);
     live[i] = table.routes[i].known && primary != nullptr && !counts_as_lost(*primary, facts.lost_before);
   }
-  bool whole = true;
-  for (std::size_t slot = 0; whole && slot < slot_count; ++slot) {
-    const auto owner = table.owner[slot];
-    whole =
-        owner == RoutingTable::unowned ? table.outside_of(static_cast<Slot>(slot)) != nullptr : live[owner];
-  }
-  if (whole) return;
+  const auto covered = [&](const SlotRange& range) {
+    if (table.owner[range.first] != RoutingTable::unowned) return bool{live[table.owner[range.first]]};
+    for (Slot slot = range.first; slot <= range.last; ++slot) {
+      if (table.outside_of(slot) == nullptr) return false;
+    }
+    return true;
+  };
+  if (std::ranges::all_of(table.stretches, covered)) return;
   table.cluster_ok = false;
   table.down_reason = "CLUSTERDOWN The cluster is down";
 }
-
-}  // namespace
-
-namespace {
 
 void add_copies(RoutingTable& table, const LogView& log) {
   table.copies.reset();
   for (const auto& [id, logged] : log.imports()) {
     const auto& reg = logged.value;
     const bool left = reg.stage == ImportStage::abandoned && reg.session != 0;
-    for (std::size_t slot = 0; slot < slot_count; ++slot) {
-      if (!reg.slots[slot]) continue;
-      const auto state = log.slots().at(static_cast<Slot>(slot)).state;
-      if (state == SlotState::taking_over || (left && state == SlotState::none)) table.copies.set(slot);
+    for (const auto& range : table.stretches) {
+      if (!reg.slots[range.first]) continue;
+      const auto state = log.slots().at(range.first).state;
+      if (state == SlotState::taking_over || (left && state == SlotState::none))
+        add_range(table.copies, range);
     }
   }
 }
@@ -163,21 +177,23 @@ void add_copies(RoutingTable& table, const LogView& log) {
 // that before.
 void add_named_keys(RoutingTable& table, const ClusterView& view, const LogView& log) {
   table.named_keys.reset();
-  for (std::size_t slot = 0; table.primary_here && slot < slot_count; ++slot) {
+  if (!table.primary_here) return;
+  for (const auto& range : table.stretches) {
+    const Slot slot = range.first;
     const bool goes = table.mode[slot] == SlotMode::migrating,
                comes = table.mode[slot] == SlotMode::importing;
     if ((!goes && !comes) || table.peer[slot] == RoutingTable::unowned) continue;
     const auto* other = view.info(table.routes[table.peer[slot]].primary);
     if (other == nullptr || !other->names_keys) continue;
-    table.named_keys[slot] = other->confirms || (goes && log.in_sync());
+    if (other->confirms || (goes && log.in_sync())) add_range(table.named_keys, range);
   }
 }
 
 // Slots that have just come here from outside: their commands wait for this node to be primary, which it is in a moment.
 void add_arrived(RoutingTable& table, const LogView& log, const RoutingFacts& facts) {
   if (facts.primary_here || facts.named_elsewhere || !facts.outside) return;
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
-    const auto state = log.slots().at(static_cast<Slot>(slot)).state;
+  for (const auto& [slot, last] : table.stretches) {
+    const auto state = log.slots().at(slot).state;
     if (table.owner[slot] == RoutingTable::unowned && state_serves(state))
       table.owner[slot] = table.own_route;
   }
@@ -193,14 +209,18 @@ bool brings_confirmed(const ClusterView& view, const LogView& log) {
   for (const auto& [id, logged] : log.imports()) {
     if (logged.value.stage == ImportStage::taking && confirms(logged.value.source)) return true;
   }
-  const auto comes = [&](const SlotEntry& entry) {
+  return std::ranges::any_of(stretches(log.slots().cuts()), [&](const SlotRange& range) {
+    const auto& entry = log.slots().at(range.first);
     return entry.state == SlotState::importing && confirms(entry.peer);
-  };
-  for (std::uint16_t b = 0; b < bucket_count; ++b) {
-    const auto* entries = log.slots().bucket(b);
-    if (entries != nullptr && std::ranges::any_of(*entries, comes)) return true;
+  });
+}
+
+template <class Value>
+void spread(std::array<Value, slot_count>& values, const std::vector<SlotRange>& stretches) {
+  for (const auto& range : stretches) {
+    if (!all_alike(values, range))
+      std::fill_n(&values[range.first], range.last - range.first + 1, Value{values[range.first]});
   }
-  return false;
 }
 
 }  // namespace
@@ -208,17 +228,24 @@ bool brings_confirmed(const ClusterView& view, const LogView& log) {
 void build_routing(RoutingTable& table, const ClusterView& view, const LogView& log, const Settings& settings,
                    const RoutingFacts& facts) {
   add_routes(table, view, settings);
-  add_published_owners(table, view);
+  const auto cuts = all_cuts(view, log, facts);
+  table.stretches = stretches(cuts);
+  add_published_owners(table, view, cuts);
   add_copies(table, log);
   table.primary_here = facts.primary_here && table.own_route != RoutingTable::unowned;
   table.replica_here = facts.replica_here;
   table.named_elsewhere = facts.named_elsewhere;
-  add_own_slots(table, log,
-                {table.primary_here, facts.replica_here, facts.named_elsewhere, facts.withheld, {}, {}, {}});
+  add_own_slots(table, log, facts);
   drop_deleted(table, facts);
   add_handed(table, facts);
   add_arrived(table, log, facts);
-  const bool whole = std::ranges::find(table.owner, RoutingTable::unowned) == table.owner.end();
+  spread(table.owner, table.stretches);
+  spread(table.mode, table.stretches);
+  spread(table.peer, table.stretches);
+  spread(table.served, table.stretches);
+  const bool whole = std::ranges::none_of(table.stretches, [&](const SlotRange& range) {
+    return table.owner[range.first] == RoutingTable::unowned;
+  });
   table.outside = whole ? nullptr : facts.outside;
   add_state(table, view, settings, facts);
   table.keeps_arrivals = table.primary_here && brings_confirmed(view, log);

@@ -14,7 +14,7 @@
 #include "base/ids.hpp"
 #include "base/time.hpp"
 #include "core/routing/lease_deadline.hpp"
-#include "core/slots/slots.hpp"
+#include "core/slots/slot_ranges.hpp"
 
 namespace vswim::core {
 
@@ -45,6 +45,7 @@ struct RoutingTable {
   std::array<std::uint16_t, slot_count> owner{};  // index into routes; `unowned`
   std::array<SlotMode, slot_count> mode{};        // of slots that this node's shard serves or imports
   std::array<std::uint16_t, slot_count> peer{};   // of slots that are not stable: the other end's route
+  std::vector<SlotRange> stretches;  // of slots that are alike in all that this cluster knows of them
   std::vector<Route> routes;
   std::uint16_t own_route = unowned;  // index of this node's shard
   std::shared_ptr<const OutsideRoutes>

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/machine.hpp"
+#include "core/slots/slot_batch.hpp"
 
 namespace vswim::core {
 
@@ -10,13 +11,15 @@ namespace {
 
 constexpr Duration linger_time = seconds(10);  // whom a rumour missed finds out after three periods
 
+void keep_published(Machine& m, Slot slot, ClaimNumber claim) {
+  m.lingering.claims.set(slot, {SlotState::active, claim, {}});
+}
+
 }  // namespace
 
 void linger(Machine& m, const SlotSet& slots) {
   if (slots.none()) return;
-  for (Slot slot = 0; slot < slot_count; ++slot) {
-    if (slots[slot]) m.lingering.claims[slot] = m.log.slots().at(slot).claim;
-  }
+  for (const Slot slot : slot_list(slots)) keep_published(m, slot, m.log.slots().at(slot).claim);
   auto& until = m.lingering.until;
   until = until == Instant::never() ? m.now + linger_time : std::max(until, m.now + linger_time);
 }
@@ -29,9 +32,7 @@ void linger_deleted(Machine& m, const SlotSet& slots) {
 // The taker may not have heard of this shard's claim when it made its own: any is higher than what stays here.
 void linger_handed(Machine& m, const SlotSet& slots, const ShardId& taker) {
   linger(m, slots);
-  for (Slot slot = 0; slot < slot_count; ++slot) {
-    if (slots[slot]) m.lingering.claims[slot] = 0;
-  }
+  for (const Slot slot : slot_list(slots)) keep_published(m, slot, 0);
   m.lingering.handed[taker] |= slots;
 }
 
@@ -42,12 +43,11 @@ void linger_published(Machine& m) {
   for (const auto& [bucket, ranges] : published->slots) {
     for (const auto& claimed : ranges) {
       for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot) {
-        if (!state_owns(m.log.slots().at(static_cast<Slot>(slot)).state))
-          m.lingering.claims[static_cast<Slot>(slot)] = 0;
+        if (!m.log.slots().owned()[slot]) keep_published(m, static_cast<Slot>(slot), 0);
       }
     }
   }
-  if (!m.lingering.claims.empty()) m.lingering.until = m.now + linger_time;
+  if (m.lingering.claims.owns_any()) m.lingering.until = m.now + linger_time;
 }
 
 // Gossip knows by now. What the taker publishes may also be left from an earlier time: a claim below this shard's.
@@ -72,7 +72,7 @@ void forget_handed(Machine& m) {
 
 void end_lingering(Machine& m) {
   auto& lingering = m.lingering;
-  if (!m.due(lingering.until) && (m.primary_here || lingering.claims.empty())) return;
+  if (!m.due(lingering.until) && (m.primary_here || lingering.until == Instant::never())) return;
   lingering.claims.clear();
   lingering.handed.clear();
   lingering.deleted.reset();

@@ -25,12 +25,10 @@ std::map<ShardId, SlotSet> outranked(const Machine& m) {
     for (const auto& [bucket, ranges] : meta.slots) {
       if (m.log.slots().bucket(bucket) == nullptr) continue;
       for (const auto& claimed : ranges) {
-        for (std::uint32_t n = claimed.range.first; n <= claimed.range.last; ++n) {
-          const auto slot = static_cast<Slot>(n);
-          const auto& entry = m.log.slots().at(slot);
-          if (state_owns(entry.state) && outranks({claimed.claim, shard}, {entry.claim, own})) {
-            found[shard].set(slot);
-          }
+        for (const auto& range : stretches(m.log.slots().cuts(), claimed.range)) {
+          const auto& entry = m.log.slots().at(range.first);
+          if (state_owns(entry.state) && outranks({claimed.claim, shard}, {entry.claim, own}))
+            add_range(found[shard], range);
         }
       }
     }
@@ -50,21 +48,12 @@ SlotSet slots_claimed_by_others(const contract::JoinReview& review, const ShardI
     }
     const auto ranges = parse_claimed(of_slots->bucket, *reg.value);
     if (!ranges) continue;
-    for (const auto& claimed : *ranges) {
-      for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot) slots.set(slot);
-    }
+    for (const auto& claimed : *ranges) add_range(slots, claimed.range);
   }
   return slots;
 }
 
-SlotSet handed_over(const Machine& m) {
-  SlotSet slots;
-  for (const auto& range : runs(m.log.slots().owned())) {
-    for (std::uint32_t n = range.first; n <= range.last; ++n)
-      slots[n] = m.log.slots().at(static_cast<Slot>(n)).state == SlotState::handed_over;
-  }
-  return slots;
-}
+bool is_handed_over(const SlotEntry& entry) { return entry.state == SlotState::handed_over; }
 
 // Slots that an operator moves key by key go without their keys: what is left here was not moved yet.
 void give_up_slots(Machine& m, SlotJob job, const ShardId& winner) {
@@ -104,7 +93,7 @@ void check_claims(Machine& m, bool routing_changed) {
   m.claims.next_ask = m.in(ask_interval);
   for (const auto& [shard, slots] : lost) {
     const auto primary = m.view.primary_of(shard);
-    if ((slots & ~m.claims.disputed_noted & ~handed_over(m)).any()) {
+    if ((slots & ~m.claims.disputed_noted & ~m.log.slots().where(is_handed_over)).any()) {
       m.note(NoteLevel::warning, "slots " + slots_text(slots, ranges_named_max) + " are also claimed by " +
                                      m.name_of(shard) + " with a higher claim; asking its primary");
       m.claims.disputed_noted |= slots;
@@ -118,13 +107,13 @@ void on_claim_question(Machine& m, const NodeId& from, const ClaimQuestion& ques
     return;  // no answer is better than a wrong one
   const auto& slots = m.log.slots();
   ClaimAnswer answer{question.shard, {}};
-  for (const auto& range : runs(
-           0, slot_count - 1,
-           [&](Slot slot) {
-             return question.slots[slot] && m.log.slot_right(slot) && !m.claims.yielding[slot];
-           },
-           [&](Slot a, Slot b) { return slots.at(a).claim == slots.at(b).claim; })) {
-    answer.held.push_back({range, slots.at(range.first).claim});
+  for (const auto& asked : runs(question.slots)) {
+    for (const auto& range : runs(
+             asked.first, asked.last,
+             [&](Slot slot) { return m.log.slot_right(slot) && !m.claims.yielding[slot]; },
+             [&](Slot a, Slot b) { return slots.at(a).claim == slots.at(b).claim; })) {
+      answer.held.push_back({range, slots.at(range.first).claim});
+    }
   }
   m.send(from, answer);
 }

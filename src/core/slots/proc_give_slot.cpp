@@ -38,8 +38,9 @@ void end_gives(Machine& m) { m.gives = {}; }
 
 void note_handed_over(Machine& m) {
   m.gives.handed_over.clear();
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
-    if (m.table.mode[slot] == SlotMode::handed_over) m.gives.handed_over.push_back(static_cast<Slot>(slot));
+  for (const auto& range : m.table.stretches) {
+    if (m.table.mode[range.first] != SlotMode::handed_over) continue;
+    for (Slot slot = range.first; slot <= range.last; ++slot) m.gives.handed_over.push_back(slot);
   }
 }
 

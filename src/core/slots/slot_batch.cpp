@@ -4,14 +4,13 @@ namespace vswim::core {
 
 contract::Batch slot_batch(const Machine& m, const SlotSet& touched, const EntryChange& change) {
   contract::Batch batch;
-  for (std::uint16_t b = 0; b < bucket_count; ++b) {
+  for (auto next = touched._Find_first(); next < slot_count;) {
+    const auto b = bucket_of(static_cast<Slot>(next));
     const auto* present = m.log.slots().bucket(b);
     const Bucket before = present != nullptr ? *present : Bucket{};
     Bucket after = before;
-    for (std::uint16_t i = 0; i < bucket_slots; ++i) {
-      const Slot slot = bucket_first(b) + i;
-      if (touched[slot]) after[i] = change(slot, before[i]);
-    }
+    for (; next < bucket_first(b) + std::size_t{bucket_slots}; next = touched._Find_next(next))
+      after[next % bucket_slots] = change(static_cast<Slot>(next), before[next % bucket_slots]);
     if (after == before) continue;
     const auto text = bucket_text(b, after);
     const auto key = slots_key(b);
@@ -29,7 +28,7 @@ SlotSet slots_where(const Machine& m, const SlotSet& among, const std::function<
 }
 
 SlotSet with_keys(const Machine& m, SlotSet slots) {
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
+  for (auto slot = slots._Find_first(); slot < slot_count; slot = slots._Find_next(slot)) {
     if (m.counts.keys[slot] == 0) slots.reset(slot);
   }
   return slots;

@@ -73,8 +73,8 @@ struct ClaimState {
 // ---- slots that have just left ----
 // They stay published under their old, lower claim for a moment: nobody sees a slot without an owner.
 struct LingeringSlots {
-  std::map<Slot, ClaimNumber> claims;
-  SlotSet deleted;  // of them, by DELSLOTS: nobody's here, and free to be added again at once
+  SlotTable claims;  // as ACTIVE
+  SlotSet deleted;   // of them, by DELSLOTS: nobody's here, and free to be added again at once
   Instant until = Instant::never();
   std::map<ShardId, SlotSet> handed;  // given away: where their clients go until gossip says so
 };

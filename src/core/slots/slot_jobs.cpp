@@ -138,7 +138,7 @@ void run_slot_jobs(Machine& m) {
 
 void drop_lost_keys(Machine& m) {
   if (!m.primary_here || !VSWIM_RULE(lost_keys)) return;
-  SlotSet left = slots_where(m, with_keys(m, ~SlotSet{}), is_lost);
+  SlotSet left = with_keys(m, m.log.slots().where(is_lost));
   for (const Slot slot : slot_list(left)) {
     const auto written = m.log.revision(slots_key(bucket_of(slot)));
     if (!written || !m.log.is_settled(*written)) left.reset(slot);

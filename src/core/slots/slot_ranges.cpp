@@ -1,5 +1,7 @@
 #include "core/slots/slot_ranges.hpp"
 
+#include <algorithm>
+
 namespace vswim::core {
 
 std::optional<std::uint64_t> parse_number(std::string_view text, std::uint64_t max) {
@@ -30,8 +32,25 @@ std::string range_text(const SlotRange& range) {
 }
 
 std::vector<SlotRange> runs(const SlotSet& slots) {
-  return runs(
-      0, slot_count - 1, [&](Slot slot) { return slots[slot]; }, [](Slot, Slot) { return true; });
+  auto found = stretches(cuts_of(slots));
+  std::erase_if(found, [&](const SlotRange& range) { return !slots[range.first]; });
+  return found;
+}
+
+SlotSet cuts_of(const SlotSet& slots) { return slots ^ (slots << 1); }
+
+std::vector<SlotRange> stretches(const SlotSet& cuts, SlotRange within) {
+  std::vector<SlotRange> found;
+  for (std::size_t first = within.first; first <= within.last;) {
+    const auto next = std::min(cuts._Find_next(first), std::size_t{within.last} + 1);
+    found.push_back({static_cast<Slot>(first), static_cast<Slot>(next - 1)});
+    first = next;
+  }
+  return found;
+}
+
+void add_range(SlotSet& slots, SlotRange range) {
+  for (std::size_t slot = range.first; slot <= range.last; ++slot) slots[slot] = true;
 }
 
 std::string slots_text(const SlotSet& slots, std::size_t ranges_max) {

@@ -3,6 +3,7 @@
 
 #include <bitset>
 #include <cstdint>
+#include <cstring>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -47,6 +48,17 @@ std::vector<SlotRange> runs(Slot first, Slot last, const In& in, const Same& sam
   return found;
 }
 std::vector<SlotRange> runs(const SlotSet& slots);
+// Neighbours are mostly alike. A cut is a slot that may differ from the one before it, and a stretch reaches from one cut to
+// the next: its first slot stands for all of them.
+SlotSet cuts_of(const SlotSet& slots);
+std::vector<SlotRange> stretches(const SlotSet& cuts, SlotRange within = {0, slot_count - 1});
+void add_range(SlotSet& slots, SlotRange range);
+// Whether an array by slot has one value all over the range.
+template <class BySlot>
+bool all_alike(const BySlot& values, SlotRange range) {
+  const auto* first = &values[range.first];
+  return std::memcmp(first, first + 1, sizeof *first * (range.last - range.first)) == 0;
+}
 // At most `ranges_max` ranges, then "...", so that an error text stays readable.
 std::string slots_text(const SlotSet& slots, std::size_t ranges_max);
 std::vector<std::string_view> split(std::string_view text, char separator);

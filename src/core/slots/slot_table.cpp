@@ -88,23 +88,31 @@ const SlotEntry& SlotTable::at(Slot slot) const {
 
 void SlotTable::set_bucket(std::uint16_t number, const std::optional<Bucket>& entries) {
   buckets_[number] = entries ? std::make_unique<Bucket>(*entries) : nullptr;
+  note_change(bucket_first(number), bucket_slots);
 }
 
-void SlotTable::clear() {
-  for (auto& bucket : buckets_) bucket.reset();
+void SlotTable::set(Slot slot, const SlotEntry& entry) {
+  auto& bucket = buckets_[bucket_of(slot)];
+  if (!bucket) bucket = std::make_unique<Bucket>();
+  (*bucket)[slot % bucket_slots] = entry;
+  note_change(slot, 1);
 }
 
-SlotSet SlotTable::owned() const {
+void SlotTable::note_change(Slot first, std::uint16_t count) {
+  for (Slot slot = first; slot <= first + count && slot < slot_count; ++slot) {
+    owned_[slot] = state_owns(at(slot).state);
+    cuts_[slot] = slot != 0 && at(slot) != at(slot - 1);
+  }
+}
+
+void SlotTable::clear() { *this = {}; }
+
+SlotSet SlotTable::where(bool (*is)(const SlotEntry&)) const {
   SlotSet slots;
-  for (std::uint16_t b = 0; b < bucket_count; ++b) {
-    if (!buckets_[b]) continue;
-    for (std::uint16_t i = 0; i < bucket_slots; ++i) {
-      if (state_owns((*buckets_[b])[i].state)) slots.set(bucket_first(b) + std::size_t{i});
-    }
+  for (const auto& range : stretches(cuts_)) {
+    if (is(at(range.first))) add_range(slots, range);
   }
   return slots;
 }
-
-bool SlotTable::owns_any() const { return owned().any(); }
 
 }  // namespace vswim::core

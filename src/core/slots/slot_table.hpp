@@ -64,12 +64,18 @@ class SlotTable {
   const SlotEntry& at(Slot slot) const;
   const Bucket* bucket(std::uint16_t number) const { return buckets_[number].get(); }
   void set_bucket(std::uint16_t number, const std::optional<Bucket>& entries);
+  void set(Slot slot, const SlotEntry& entry);
   void clear();
-  SlotSet owned() const;
-  bool owns_any() const;
+  const SlotSet& cuts() const { return cuts_; }  // slot_ranges.hpp
+  SlotSet where(bool (*is)(const SlotEntry&)) const;
+  const SlotSet& owned() const { return owned_; }
+  bool owns_any() const { return owned_.any(); }
 
  private:
+  void note_change(Slot first, std::uint16_t count);
+
   std::array<std::unique_ptr<Bucket>, bucket_count> buckets_;
+  SlotSet cuts_, owned_;
 };
 
 }  // namespace vswim::core

@@ -163,13 +163,15 @@ void note_slots(Machine& m) {
   for (const auto& route : m.table.routes) numbers.push_back(number_of(s, route.shard));
   std::map<std::pair<std::uint16_t, std::uint16_t>, SlotSet> moved;
   const bool settled = m.now >= s.settled_at;
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
-    const auto route = m.table.owner[slot];
+  for (const auto& range : m.table.stretches) {
+    const auto route = m.table.owner[range.first];
     const auto owner = route == RoutingTable::unowned ? nobody : numbers[route];
-    auto& before = s.slot_owners[slot];
-    if (owner == before || (owner == nobody && !settled)) continue;
-    if (before != nobody || settled) moved[{before, owner}].set(slot);
-    before = owner;
+    if (owner == nobody && !settled) continue;
+    if (owner == s.slot_owners[range.first] && all_alike(s.slot_owners, range)) continue;
+    for (Slot slot = range.first; slot <= range.last; ++slot) {
+      const auto before = std::exchange(s.slot_owners[slot], owner);
+      if (before != owner && (before != nobody || settled)) moved[{before, owner}].set(slot);
+    }
   }
   for (const auto& [way, slots] : moved) {
     const auto address = [&](std::uint16_t shard) {

@@ -46,6 +46,27 @@ TEST_CASE("a bucket's text and its entries are the same thing") {
   }
 }
 
+TEST_CASE("a table of slots knows where its entries change, and which slots are owned") {
+  Rng rng(5);
+  SlotTable table;
+  for (int round = 0; round < 200; ++round) {
+    const auto bucket = static_cast<std::uint16_t>((bucket_count - 2 + rng.below(4)) % bucket_count);
+    const SlotEntry entry{static_cast<SlotState>(rng.below(2)), rng.below(2), {}};
+    Bucket entries;
+    entries.fill(entry);
+    switch (rng.below(4)) {
+      case 0: table.set_bucket(bucket, std::nullopt); break;
+      case 1: table.set_bucket(bucket, entries); break;
+      default: table.set(static_cast<Slot>(bucket_first(bucket) + rng.below(4) * 85), entry);
+    }
+    const auto any = [](auto...) { return true; };
+    const auto same = [&](Slot a, Slot b) { return table.at(a) == table.at(b); };
+    const auto owned = [&](Slot slot) { return state_owns(table.at(slot).state); };
+    REQUIRE((stretches(table.cuts()) == runs(0, slot_count - 1, any, same)));
+    REQUIRE((runs(table.owned()) == runs(0, slot_count - 1, owned, any)));
+  }
+}
+
 TEST_CASE("a bucket refuses what does not belong there") {
   for (const auto* text :
        {"0-256=ACTIVE/1", "0=ACTIVE", "0=active/1", "0=ACTIVE/x", "5=ACTIVE/1,4=ACTIVE/1",
