@@ -1,8 +1,10 @@
 #include "module/filter/command_table.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
 
+#include "module/filter/command_keys.hpp"
 #include "module/special_commands.hpp"
 
 namespace vswim::module {
@@ -10,21 +12,12 @@ namespace {
 
 char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
 
-class NameHash {  // FNV-1a: names are short
- public:
-  // In lower case, to `to`, whose new end it returns.
-  char* copy(std::string_view name, char* to) {
-    for (const char c : name) {
-      *to = lower(c);
-      value_ = (value_ ^ static_cast<std::uint8_t>(*to++)) * 1'099'511'628'211ULL;
-    }
-    return to;
-  }
-  std::size_t value() const { return value_ ^ value_ >> 32; }
-
- private:
-  std::uint64_t value_ = 1'469'598'103'934'665'603ULL;
-};
+// The name in lower case as a number. It has all of a name of up to eight letters.
+std::uint64_t number_of(std::string_view name) {
+  std::uint64_t number = 0;
+  for (const char c : name) number = std::rotl(number, 8) ^ static_cast<std::uint8_t>(lower(c));
+  return number;
+}
 
 constexpr std::string_view writers_unflagged[] = {"eval",     "evalsha", "eval_ro",  "evalsha_ro", "fcall",
                                                   "fcall_ro", "publish", "spublish", "pfcount"};
@@ -61,19 +54,13 @@ void CommandTable::add(Command command) {
     std::transform(name->begin(), name->end(), name->begin(), lower);
   if (command.typed.size() > name_bytes_max || commands_.size() >= commands_max) return;
   classify(command);
-  NameHash hash;
-  hash.copy(command.typed, command.typed.data());
-  for (std::size_t at = hash.value() % buckets;; at = (at + 1) % buckets) {
-    if (index_[at] == none) {
-      index_[at] = static_cast<std::uint16_t>(commands_.size());
-      commands_.push_back(std::move(command));
-      return;
-    }
-    if (commands_[index_[at]].typed == command.typed) {
-      commands_[index_[at]] = std::move(command);
-      return;
-    }
+  command.typed_number = number_of(command.typed);
+  std::uint16_t& index = index_[bucket_of(command.typed)];
+  if (index == none) {
+    index = static_cast<std::uint16_t>(commands_.size());
+    commands_.emplace_back();
   }
+  commands_[index] = std::move(command);
 }
 
 void add_own_scan(CommandTable& table) {
@@ -85,28 +72,31 @@ void add_own_scan(CommandTable& table) {
   table.add(std::move(command));
 }
 
-const Command* CommandTable::find_lower(std::string_view lower, std::size_t hash) const {
-  for (std::size_t at = hash % buckets; index_[at] != none; at = (at + 1) % buckets) {
+inline std::size_t CommandTable::bucket_of(std::string_view name) const {
+  const std::uint64_t number = number_of(name);
+  std::size_t at = number * 0x9e3779b97f4a7c15ULL >> (64 - bucket_bits);
+  for (; index_[at] != none; at = (at + 1) % buckets) {
     const Command& command = commands_[index_[at]];
-    if (command.typed == lower) return &command;
+    if (command.typed_number != number || command.typed.size() != name.size()) continue;
+    if (name.size() <= sizeof number || equal_ignoring_case(command.typed, name)) break;
   }
-  return nullptr;
+  return at;
 }
 
 const Command* CommandTable::find(std::string_view name) const {
   if (name.size() > name_bytes_max) return nullptr;
-  char text[name_bytes_max];
-  NameHash hash;
-  hash.copy(name, text);
-  return find_lower({text, name.size()}, hash.value());
+  const std::uint16_t index = index_[bucket_of(name)];
+  return index == none ? nullptr : &commands_[index];
 }
 
 const Command* CommandTable::find(std::string_view container, std::string_view subcommand) const {
-  if (container.size() + 1 + subcommand.size() > name_bytes_max) return nullptr;
+  const std::size_t size = container.size() + 1 + subcommand.size();
+  if (size > name_bytes_max) return nullptr;
   char text[name_bytes_max];
-  NameHash hash;
-  const char* end = hash.copy(subcommand, hash.copy("|", hash.copy(container, text)));
-  return find_lower({text, static_cast<std::size_t>(end - text)}, hash.value());
+  char* bar = std::ranges::copy(container, text).out;
+  *bar = '|';
+  std::ranges::copy(subcommand, bar + 1);
+  return find({text, size});
 }
 
 }  // namespace vswim::module

@@ -76,7 +76,8 @@ struct KeySpec {
 };
 
 struct Command {
-  std::string typed;  // what users type for it: `name` unless rename-command says otherwise
+  std::string typed;               // what users type for it: `name` unless rename-command says otherwise
+  std::uint64_t typed_number = 0;  // by which the table finds that
   int arity = 0;
   bool write = false;
   bool may_write = false;  // COMMAND does not flag it as write, yet it may (scripts, publish, PFCOUNT)
@@ -120,13 +121,13 @@ class CommandTable {
   }
 
  private:
-  static constexpr std::size_t buckets =
-      4'096;  // a power of two, several times the number of commands of any release
+  static constexpr int bucket_bits = 12;  // several times as many buckets as any release has commands
+  static constexpr std::size_t buckets = std::size_t{1} << bucket_bits;
   static constexpr std::size_t commands_max = buckets / 2;
   static constexpr std::size_t name_bytes_max = 63;
   static constexpr std::uint16_t none = 0xffff;
 
-  const Command* find_lower(std::string_view lower, std::size_t hash) const;
+  std::size_t bucket_of(std::string_view name) const;  // where it is, or would be
   std::array<std::uint16_t, buckets> index_{};
   std::vector<Command> commands_;
 };
