@@ -61,21 +61,19 @@ void carry_out(Host& host, Ctx* ctx, ClientState& client, Order order, Special s
   }
 }
 
-void carry_out(Host& host, Ctx* ctx, const std::vector<String*>& words, int first) {
+void carry_out(Host& host, Ctx* ctx, std::uint64_t id, ClientState* client, const std::vector<String*>& words,
+               int first) {
   const Api& api = host.api();
   if (words.empty()) return void(api.ReplyWithError(ctx, no_command));
-  const std::uint64_t id = api.GetClientId(ctx);
-  ClientState* client = host.clients().find(id);
-  const Command* named = host.commands().find(api.text(words[0]));
+  const std::string_view name = api.text(words[0]);
+  const Command* named = host.commands().find(name);
   const Special special = named ? named->special : Special::none;
   if (client) hide_passwords(api, ctx, special, words, first);
-  if (const std::string_view name = api.text(words[0]); name.starts_with(OrderNames::error_mark))
-    return say_error(api, ctx, std::string(name.substr(1)));
+  if (name.starts_with(OrderNames::error_mark)) return say_error(api, ctx, std::string(name.substr(1)));
   const Filter::OrderRuns runs(host.filter());
   // A command of a script, or of a transaction of either kind, is not its client's last.
   const Order order = client ? std::exchange(client->order, Order::none) : Order::none;
-  const bool queued = !client || (api.GetContextFlags(ctx) & context_flag::multi) != 0;
-  if (order == Order::none && queued) {
+  if (order == Order::none && (!client || (api.GetContextFlags(ctx) & context_flag::multi) != 0)) {
     std::vector<String*> list = words;
     const Answer denial = host.run_as().denial_of(ctx, list.data(), static_cast<int>(list.size()));
     if (denial.error().empty()) return act(host, ctx, special, words, false);
@@ -102,7 +100,8 @@ void carry_out(Host& host, Ctx* ctx, const std::vector<String*>& words, int firs
 void carry_out(Host& host, Ctx* ctx, String** arguments, int count) {
   static std::vector<String*> spare;  // kept for the next; an order inside of this one has its own
   std::vector<String*> words = std::exchange(spare, {});
-  ClientState* client = host.clients().find(host.api().GetClientId(ctx));
+  const std::uint64_t id = host.api().GetClientId(ctx);
+  ClientState* client = host.clients().find(id);
   String* word = client ? std::exchange(client->order_word, nullptr) : nullptr;
   const int first = word ? 0 : 1;  // without it the order's name stands before the command
   words.assign(arguments + first, arguments + count);
@@ -110,7 +109,7 @@ void carry_out(Host& host, Ctx* ctx, String** arguments, int count) {
   // What is told of a command that is over are the words in the server's own list (call() and
   // ValkeyModuleCommandDispatcher in its source), which holds one reference to each.
   if (word && host.api().gives_own_words) std::swap(arguments[0], word);
-  carry_out(host, ctx, words, first);
+  carry_out(host, ctx, id, client, words, first);
   if (word) host.api().FreeString(nullptr, word);
   spare = std::move(words);
 }

@@ -63,10 +63,12 @@ struct ClientState {
   bool watching = false;
   // A transaction of this module's own (transactions.hpp).
   bool own_transaction = false;
-  bool aborted = false;     // a command was refused when it was queued
-  bool own_writes = false;  // something in it may write
-  bool own_asking = false;  // ASKING before MULTI holds for all of it
-  bool own_exec = false;    // EXEC has come
+  bool aborted = false;                // a command was refused when it was queued
+  bool own_writes = false;             // something in it may write
+  bool own_asking = false;             // ASKING before MULTI holds for all of it
+  bool own_exec = false;               // EXEC has come
+  bool queued_cross = false;           // the command that is being queued has keys of several slots,
+  std::int32_t queued_slot = no_slot;  // and this is the first one's
 
   // It is blocked, and will be judged before it does anything: here, in an order that CLIENT PAUSE has put
   // off, or when the routing changes.

@@ -1,5 +1,6 @@
 #include "module/clients/run_as.hpp"
 
+#include <array>
 #include <cerrno>
 #include <memory>
 #include <string>
@@ -9,6 +10,23 @@
 #include "runtime/node.hpp"
 
 namespace vswim::module {
+namespace {
+
+// The letters of a call's options.
+class Format {
+ public:
+  Format& add(const char* letters) {
+    while (*letters != 0) letters_.at(size_++) = *letters++;
+    return *this;
+  }
+  const char* c_str() const { return letters_.data(); }
+
+ private:
+  std::array<char, 16> letters_{};
+  std::size_t size_ = 0;
+};
+
+}  // namespace
 
 std::uint64_t RunAs::client_of(Ctx* ctx) const {
   return acting_ != 0 ? acting_ : api_.GetClientId(outer_ ? outer_ : ctx);
@@ -23,11 +41,10 @@ const Command* RunAs::find(String* const* arguments, int count) const {
   return part_of(commands_.find(api_.text(arguments[0])), arguments, count);
 }
 
-CallReply* RunAs::call(Ctx* ctx, const char* format, String** arguments, int count,
-                       std::vector<String*>* let_go) {
+CallReply* RunAs::call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go) {
   const std::string name(api_.text(arguments[0]));  // as its user typed it
   Ctx* before = std::exchange(outer_, outer_ ? outer_ : ctx);
-  filter_.call_begins(let_go);
+  filter_.call_begins({arguments, let_go ? static_cast<std::size_t>(count) : 0});
   CallReply* reply =
       api_.CallAsTyped(ctx, name.c_str(), format, arguments + 1, static_cast<std::size_t>(count - 1));
   filter_.call_ended();
@@ -106,7 +123,7 @@ const char* RunAs::protocol() const {
   return acting_resp3_ ? "3" : "";
 }
 
-Answer RunAs::execute(Ctx* ctx, String** arguments, int count, std::vector<String*>* let_go, bool admitted) {
+Answer RunAs::execute(Ctx* ctx, String** arguments, int count, bool let_go, bool admitted) {
   const Command* named = commands_.find(api_.text(arguments[0]));
   const Command* command = part_of(named, arguments, count);
   const Arguments words{api_, nullptr, count, arguments};
@@ -114,8 +131,8 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, std::vector<Strin
     filter_.inner.script_begins(*command, words, filter_.router.slots_of(*command, words).slot);
   if (command && command->name.starts_with("function")) filter_.router.functions_changed();
   if (command && command->name.starts_with("acl")) filter_.access.users_changed();
-  std::string format = serves_nobody(ctx) ? "v!E" : "v!EC";
-  format += protocol();
+  Format format;
+  format.add(serves_nobody(ctx) ? "v!E" : "v!EC").add(protocol());
   if (named && filter_.router.is_answered_here(*named, words)) {
     if (Answer denial = denial_of(ctx, arguments, count); !denial.error().empty()) return denial;
     std::vector<String*> order{names_.with(0)};
@@ -124,9 +141,9 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, std::vector<Strin
     api_.FreeString(nullptr, order.front());
     return answer;
   }
-  if (!admitted) format += is_scriptable(command) ? "MS" : "M";
+  if (!admitted) format.add(is_scriptable(command) ? "MS" : "M");
   if (!command || !command->blocking)
-    format += "K";  // else the server ends when a module has its client wait
+    format.add("K");  // else the server ends when a module has its client wait
   if (!command || command->special != Special::publish || count != 3)
     return answer_of(ctx, call(ctx, format.c_str(), arguments, count, let_go));
   Answer answer = answer_of(ctx, call(ctx, format.c_str(), arguments, count));
@@ -138,11 +155,11 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, std::vector<Strin
 Answer RunAs::run_in_server(Ctx* ctx, String** arguments, int count) {
   Verdict verdict = admit(ctx, arguments, count, false);
   if (verdict.decision != core::Decision::serve) return {api_, std::move(verdict.text)};
-  return answer_of(ctx, call(ctx, (std::string("v!ECMK") + protocol()).c_str(), arguments, count));
+  return answer_of(ctx, call(ctx, Format().add("v!ECMK").add(protocol()).c_str(), arguments, count));
 }
 
 Answer RunAs::execute_or_wait(Ctx* ctx, String** arguments, int count) {
-  CallReply* reply = call(ctx, (std::string("v!EMSK") + protocol()).c_str(), arguments, count);
+  CallReply* reply = call(ctx, Format().add("v!EMSK").add(protocol()).c_str(), arguments, count);
   const bool waits = reply && api_.CallReplyType(reply) == reply_type::promise;
   return waits ? Answer(api_, reply) : answer_of(ctx, reply);
 }

@@ -63,10 +63,9 @@ class RunAs {
   Verdict admit(Ctx* ctx, String** arguments, int count, bool asking);
 
   // Executes what was admitted. Blocking commands answer at once; that of others may come late (answer.hpp), since
-  // another module may have their client wait. `let_go`: the same words, which nobody needs once the server has them.
+  // another module may have their client wait. `let_go`: nobody needs the words once the server has them (Filter::call_begins).
   // `admitted`: memory, role, disk and replicas have been asked for.
-  Answer execute(Ctx* ctx, String** arguments, int count, std::vector<String*>* let_go = nullptr,
-                 bool admitted = false);
+  Answer execute(Ctx* ctx, String** arguments, int count, bool let_go = false, bool admitted = false);
 
   // The same for a command that this module has answered with a call of it; the slot and the lease are asked first.
   Answer run_in_server(Ctx* ctx, String** arguments, int count);
@@ -85,8 +84,7 @@ class RunAs {
   bool writes_are_paused() const { return api_.writes_are_paused(); }
 
  private:
-  CallReply* call(Ctx* ctx, const char* format, String** arguments, int count,
-                  std::vector<String*>* let_go = nullptr);
+  CallReply* call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go = false);
   Answer answer_of(Ctx* ctx, CallReply* reply);
   Answer late_answer(Ctx* ctx, CallReply* promise) const;
   // The server checks role, disk and replicas only in its script mode, which refuses what scripts may not run.

@@ -80,11 +80,22 @@ Transactions::~Transactions() {
 }
 
 void Transactions::release(Queue& queue) {
-  for (Queued& queued : queue.commands) {
-    for (String* word : queued.words) api_.FreeString(nullptr, word);
+  constexpr std::size_t spare_words_max = 256;
+  for (String* word : queue.words) {
+    if (word) api_.FreeString(nullptr, word);
   }
   queued_bytes_ -= queue.bytes;
+  if (!queue.words.empty() && queue.words.capacity() <= spare_words_max) {
+    queue.commands.clear();
+    queue.words.clear();
+    spare_.commands.swap(queue.commands);
+    spare_.words.swap(queue.words);
+  }
   queue = Queue{};
+}
+
+Instant Transactions::time_for(const Queue& queue) {
+  return queue.runs_long ? runtime::instant_now() : filter_.fence.about_now(filter_.table);
 }
 
 void Transactions::end_largest(Ctx* ctx) {
@@ -114,7 +125,6 @@ void Transactions::forget(std::uint64_t client) {
 }
 
 void Transactions::multi(Ctx* ctx, ClientState& client, bool asking) {
-  forget(client.id);
   client.begin_own_transaction(asking);
   api_.ReplyWithSimpleString(ctx, "OK");
 }
@@ -135,14 +145,11 @@ void Transactions::queue(Ctx* ctx, ClientState& client, const Command* command,
                          const std::vector<String*>& words) {
   api_.ReplyWithSimpleString(ctx, "QUEUED");
   if (client.aborted) return;
-  constexpr std::size_t usual = 8;
   Queue& queue = queues_[client.id];
-  if (queue.commands.empty()) queue.commands.reserve(usual);
-  Queued& queued = queue.commands.emplace_back();
-  queued.command = command;
-  queued.words.reserve(words.size());
+  if (queue.commands.empty()) std::swap(queue, spare_);
+  queue.commands.push_back({command, queue.words.size(), static_cast<int>(words.size())});
   for (String* word : words) {
-    queued.words.push_back(api_.HoldString(nullptr, word));
+    queue.words.push_back(api_.HoldString(nullptr, word));
     const std::size_t bytes = api_.text(word).size() + sizeof(void*);
     queue.bytes += bytes;
     queued_bytes_ += bytes;
@@ -152,16 +159,16 @@ void Transactions::queue(Ctx* ctx, ClientState& client, const Command* command,
     const bool may_write = command->write || command->may_write;
     client.own_writes |= may_write;
     queue.needs_ownership |= may_write || command->has_keys();
-    queue.asks_first |= command->script || command->name == "config|set" ||
+    queue.asks_first |= command->script || command->name == std::string_view("config|set") ||
                         (command->deny_oom && queue.changes && !queue.deny_oom);
     queue.changes |= may_write;
     queue.deny_oom |= command->deny_oom;
-    const auto found = filter_.router.slots_of(
-        *command, {api_, nullptr, static_cast<int>(words.size()), queued.words.data()});
-    queue.keyless_writes |= may_write && found.slot == ClientState::no_slot;
-    if (found.slot != ClientState::no_slot) {
-      queue.several_slots |= found.cross || (queue.slot != ClientState::no_slot && queue.slot != found.slot);
-      queue.slot = found.slot;
+    const std::int32_t slot = client.queued_slot;
+    queue.keyless_writes |= may_write && slot == ClientState::no_slot;
+    if (slot != ClientState::no_slot) {
+      queue.several_slots |=
+          client.queued_cross || (queue.slot != ClientState::no_slot && queue.slot != slot);
+      queue.slot = slot;
     }
   }
   if (queue.bytes > ClientMemory::little && queue.bytes > memory_.of_a_query())
@@ -179,15 +186,14 @@ Verdict Transactions::judge(Queue& queue, ClientState& client, bool asking, Inst
   if (queue.slot != ClientState::no_slot) {
     std::vector<Router::WholeCommand> all;
     for (Queued& queued : queue.commands) {
-      if (queued.command)
-        all.push_back({queued.command, queued.words.data(), static_cast<int>(queued.words.size())});
+      if (queued.command) all.push_back({queued.command, &queue.words[queued.first], queued.count});
     }
     Verdict verdict = filter_.router.judge_together(static_cast<core::Slot>(queue.slot), all, client, asking);
     if (verdict.decision != core::Decision::serve) return verdict;
   }
   for (Queued& queued : queue.commands) {
     if (!queued.command) continue;
-    const Arguments words{api_, nullptr, static_cast<int>(queued.words.size()), queued.words.data()};
+    const Arguments words = words_of(queue, queued);
     Verdict verdict = filter_.router.judge({words, *queued.command, client, asking});
     if (verdict.decision != core::Decision::serve) return verdict;
   }
@@ -198,7 +204,7 @@ bool Transactions::waits(std::uint64_t id) {
   ClientState* client = clients_.find(id);
   const auto found = queues_.find(id);
   if (!client || !client->own_transaction || client->aborted || found == queues_.end()) return false;
-  return judge(found->second, *client, client->own_asking, runtime::instant_now()).decision ==
+  return judge(found->second, *client, client->own_asking, time_for(found->second)).decision ==
          core::Decision::hold;
 }
 
@@ -214,8 +220,7 @@ std::string Transactions::standing_refusal(Ctx* ctx, Queue& queue) {
     first = false;
     write &= !queued.command->write;
     oom &= !queued.command->deny_oom;
-    const Answer refusal =
-        run_as_.refusal_of(ctx, queued.words.data(), static_cast<int>(queued.words.size()));
+    const Answer refusal = run_as_.refusal_of(ctx, &queue.words[queued.first], queued.count);
     const std::string_view text = refusal.error();
     if (!text.empty() && !text.starts_with("NOPERM")) return std::string(text);
   }
@@ -270,13 +275,8 @@ bool Transactions::runs_long(std::uint64_t id) {
 
 // The transaction is over for its client, whatever becomes of it.
 Transactions::Queue Transactions::take(ClientState& client) {
-  Queue queue;
-  if (const auto found = queues_.find(client.id); found != queues_.end()) {
-    queue = std::exchange(found->second, Queue{});
-    queues_.erase(found);
-  }
   client.end_own_transaction();
-  return queue;
+  return std::exchange(queues_[client.id], Queue{});
 }
 
 DetachedRuns::Work Transactions::exec_later(std::uint64_t id) {
@@ -309,7 +309,7 @@ void Transactions::limit(Outcomes& outcomes) const {
 bool Transactions::run_all(Ctx* ctx, Queue& queue, std::uint64_t id, bool asking, Outcomes& outcomes) {
   ClientState* client = clients_.find(id);
   if (!client) return true;
-  const Instant now = runtime::instant_now();
+  const Instant now = time_for(queue);
   Verdict verdict = judge(queue, *client, asking, now);
   if (verdict.decision != core::Decision::serve) {
     outcomes.error = std::move(verdict.text);
@@ -321,7 +321,9 @@ bool Transactions::run_all(Ctx* ctx, Queue& queue, std::uint64_t id, bool asking
   outcomes.of.reserve(queue.commands.size());
   bool admitted = queue.asks_first;  // the server asks once, not before each command
   for (Queued& queued : queue.commands) {
-    const std::string_view error = outcomes.of.emplace_back(run(ctx, queued, id, admitted)).answer.error();
+    const std::string_view error =
+        outcomes.of.emplace_back(run(ctx, queued.command, words_of(queue, queued), id, admitted))
+            .answer.error();
     const bool refused = !queued.command || !queued.command->script;  // a script's error comes from within
     if (!admitted && refused && is_standing(error)) {
       outcomes.error = std::string(discarded).append(error);
@@ -347,12 +349,12 @@ bool Transactions::answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcom
   return true;
 }
 
-Transactions::Outcome Transactions::run(Ctx* ctx, Queued& queued, std::uint64_t client, bool admitted) {
-  String** words = queued.words.data();
-  const int count = static_cast<int>(queued.words.size());
-  const Command* command = queued.command;
+Transactions::Outcome Transactions::run(Ctx* ctx, const Command* command, const Arguments& arguments,
+                                        std::uint64_t client, bool admitted) {
+  String** words = arguments.list;
+  const int count = arguments.count;
   if (command) {
-    if (auto text = filter_.router.refusal_of(*command, {api_, nullptr, count, words}); !text.empty())
+    if (auto text = filter_.router.refusal_of(*command, arguments); !text.empty())
       return {{api_, std::move(text)}};
   }
   const Special special = command ? command->special : Special::none;
@@ -362,11 +364,12 @@ Transactions::Outcome Transactions::run(Ctx* ctx, Queued& queued, std::uint64_t 
     return {{api_, changed_acl_text(denial.error())}};
   }
   const bool scripts = command && command->script;
-  Answer answer =
-      run_as_.execute(ctx, words, count, command && !scripts ? &queued.words : nullptr, admitted && !scripts);
-  state = clients_.find(client);
-  if (state && answer.error().empty() && (special == Special::readonly || special == Special::readwrite))
-    state->readonly = special == Special::readonly && state->confirms != ClientState::Confirms::yes;
+  Answer answer = run_as_.execute(ctx, words, count, command && !scripts, admitted && !scripts);
+  if (special == Special::readonly || special == Special::readwrite) {
+    state = clients_.find(client);
+    if (state && answer.error().empty())
+      state->readonly = special == Special::readonly && state->confirms != ClientState::Confirms::yes;
+  }
   // WAIT cannot wait inside of a transaction, and whose writes it would count is not known here: of this
   // transaction's none has reached anybody.
   const bool waits = command && command->name.starts_with("wait") && answer.error().empty();

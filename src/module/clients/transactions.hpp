@@ -54,11 +54,13 @@ class Transactions {
 
  private:
   struct Queued {
-    std::vector<String*> words;
     const Command* command = nullptr;  // none: COMMAND does not have it
+    std::size_t first = 0;             // of its words in the queue's
+    int count = 0;
   };
   struct Queue {
     std::vector<Queued> commands;
+    std::vector<String*> words;  // null where the server has taken one over
     std::size_t bytes = 0;
     std::int32_t slot = ClientState::no_slot;
     bool several_slots = false;
@@ -78,6 +80,10 @@ class Transactions {
     std::size_t bytes = 0;   // of the answers
     bool too_large = false;  // what came behind them was dropped: their client is ended for it
   };
+  Arguments words_of(Queue& queue, const Queued& queued) const {
+    return {api_, nullptr, queued.count, &queue.words[queued.first]};
+  }
+  Instant time_for(const Queue& queue);
   void release(Queue& queue);
   void end_largest(Ctx* ctx);  // until all that is queued is within maxmemory-clients
   Queue take(ClientState& client);
@@ -86,7 +92,7 @@ class Transactions {
   bool answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcomes);  // false: some have not come yet
   Verdict judge(Queue& queue, ClientState& client, bool asking, Instant now);
   std::string standing_refusal(Ctx* ctx, Queue& queue);
-  Outcome run(Ctx* ctx, Queued& queued, std::uint64_t client, bool admitted);
+  Outcome run(Ctx* ctx, const Command* command, const Arguments& words, std::uint64_t client, bool admitted);
   void limit(Outcomes& outcomes) const;  // counts the last answer, or drops it
 
   const Api& api_;
@@ -96,8 +102,9 @@ class Transactions {
   Access& access_;
   ClientTable& clients_;
   ClientMemory memory_;
-  std::size_t queued_bytes_ = 0;  // of all clients
-  std::unordered_map<std::uint64_t, Queue> queues_;
+  std::size_t queued_bytes_ = 0;                     // of all clients
+  std::unordered_map<std::uint64_t, Queue> queues_;  // an entry stays, empty, behind its EXEC
+  Queue spare_;                                      // empty: the memory of one that is over, for the next
 };
 
 // The server's words when a user lost a right between queueing and EXEC.

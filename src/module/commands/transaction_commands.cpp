@@ -103,8 +103,8 @@ void exec(Filter& filter, const Call& call) {
   client.own_exec = true;
   const bool alone = call.arguments.count == 1;
   if (alone && filter.inner.user_script_runs()) return;  // the server is busy, and says so
-  const bool loading =
-      !client.aborted && (filter.api.GetContextFlags(filter.ctx) & context_flag::loading) != 0;
+  const bool loading = !client.aborted && filter.situation.loading &&
+                       (filter.api.GetContextFlags(filter.ctx) & context_flag::loading) != 0;
   const char* refusal = !alone    ? "wrong number of arguments for 'exec' command"
                         : loading ? "LOADING Valkey is loading the dataset in memory"
                                   : nullptr;
@@ -122,7 +122,7 @@ void exec(Filter& filter, const Call& call) {
 // Before 8.1 a server frees whom a module's call kills at once, and ends when that is who runs the transaction.
 bool may_free_who_asks(const Filter& filter, const Command& command) {
   constexpr int frees_it_later = 0x00080100;
-  return command.name == "client|kill" && filter.api.GetServerVersion() < frees_it_later;
+  return command.name == std::string_view("client|kill") && filter.api.GetServerVersion() < frees_it_later;
 }
 
 // In the server's order: can it run in a transaction at all, whose slot is it. The server itself has said
@@ -131,7 +131,8 @@ std::string refusal_to_queue(Filter& filter, const Call& call) {
   const Command& command = call.command;
   if (command.no_multi) return no_multi_text(filter.api, command);
   const bool selects = command.special == Special::select && filter.table.slotless;
-  if (belongs_to_connection(command.name) || selects || may_free_who_asks(filter, command)) {
+  if ((!command.plain && belongs_to_connection(command.name)) || selects ||
+      may_free_who_asks(filter, command)) {
     if (filter.table.slotless && !filter.confirms(call.client))
       filter.hang_up(call.client);  // but for a hand-over it would run
     std::string name = command.name;
@@ -141,7 +142,10 @@ std::string refusal_to_queue(Filter& filter, const Call& call) {
   if (command.special == Special::cluster) {
     if (auto text = cluster_refusal(call.arguments); !text.empty()) return text;
   }
-  const Verdict verdict = filter.router.judge(call);
+  const Router::KeySlots keys = filter.router.slots_of(command, call.arguments);
+  call.client.queued_slot = keys.slot;
+  call.client.queued_cross = keys.cross;
+  const Verdict verdict = filter.router.judge(call, keys, filter.fence.about_now(filter.table));
   // EXEC waits, nothing runs before. Where replies wait for replicas it also says that keys have moved, once all of them
   // have: of those that are here the other end may have a copy, when MIGRATE lost its connection.
   const bool later = verdict.decision == Decision::hold ||

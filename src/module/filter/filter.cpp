@@ -132,9 +132,7 @@ void Filter::on_command_during_call(FilterCtx* filter) {
     return;
   }
   call_expected_ = false;
-  if (!let_go_) return;
-  for (String* word : *let_go_) api.FreeString(nullptr, word);
-  std::exchange(let_go_, nullptr)->clear();
+  for (String*& word : std::exchange(let_go_, {})) api.FreeString(nullptr, std::exchange(word, nullptr));
 }
 
 void Filter::runs_now(std::uint64_t client, Instant owned_at, bool asking) {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <set>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -53,16 +54,16 @@ class Filter {
   // While this module's Call runs, its commands come from here: the call itself passes, a script's inner
   // commands and other clients' (the server serves some while a script is slow) are judged as ever.
   void on_command_during_call(FilterCtx* filter);
-  // `let_go`: words that the call has taken over by the time it comes by here; they are released and cleared.
+  // `let_go`: words that the call has taken over by the time it comes by here; they are released and set to null.
   // The server packs values only while it is the only one that holds them.
-  void call_begins(std::vector<String*>* let_go = nullptr) {
+  void call_begins(std::span<String*> let_go = {}) {
     call_expected_ = true;
     let_go_ = let_go;
     ++calls_;
   }
   void call_ended() {
     call_expected_ = false;
-    let_go_ = nullptr;
+    let_go_ = {};
     --calls_;
   }
   // While an order is carried out, this module's own calls are nobody's commands: only those count that begin
@@ -157,7 +158,7 @@ class Filter {
   ClientTable& clients_;
   int calls_ = 0;  // this module's Calls under way that the filter has to look into
   std::uint64_t stream_ = 0;
-  std::vector<String*>* let_go_ = nullptr;
+  std::span<String*> let_go_;
   bool call_expected_ = false;  // the next command of nobody's is the call itself
   std::vector<String*> words_;  // reused
 };

@@ -71,9 +71,15 @@ void Router::count_keys(KeysHereCounter& counter, const Command& command, const 
 
 // A list or a sorted set that exists is not empty.
 bool Router::finds_a_key(const Command& command, const Arguments& arguments) {
+  if (command.pubsub || command.names_no_key) return false;
   KeysHereCounter counter(api_, ctx_, false);
-  count_keys(counter, command, arguments);
-  return counter.found().present > 0;
+  const auto look = [&](int i) {
+    if (counter.found().present == 0) counter.add(arguments.at(i), false);
+  };
+  if (visit_keys(command, arguments, look)) return counter.found().present > 0;
+  KeysHereCounter by_server(api_, ctx_, false);
+  count_keys(by_server, command, arguments);
+  return by_server.found().present > 0;
 }
 
 // What no notification may tell who copies the slot. Every argument that may be the key counts; names of
@@ -200,9 +206,11 @@ Verdict Router::judge_in_set(const Call& call, Instant now) {
 }
 
 Verdict Router::judge(const Call& call) {
-  const Instant now = runtime::instant_now();
+  return judge(call, slots_of(call.command, call.arguments), runtime::instant_now());
+}
+
+Verdict Router::judge(const Call& call, KeySlots keys, Instant now) {
   if (table_.slotless) return judge_in_set(call, now);
-  const KeySlots keys = slots_of(call.command, call.arguments);
   return keys.slot == ClientState::no_slot ? judge_keyless(call, now) : judge_keys(call, keys, now);
 }
 
@@ -211,9 +219,11 @@ Verdict Router::judge(const Call& call) {
 Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
   const ClientState& client = call.client;
   const auto slot = static_cast<core::Slot>(keys.slot);
-  const core::RouteQuery query = query_on(call, slot);
   const bool other_slot = client.in_transaction && client.transaction_slot != ClientState::no_slot &&
                           client.transaction_slot != keys.slot;
+  if (!keys.cross && !other_slot && !situation_.exporting && core::serves_as_ever(table_, slot, now))
+    return {};
+  const core::RouteQuery query = query_on(call, slot);
   // The server looks at a command in the filter that its client does not have yet: CLIENT NO-TOUCH would not
   // hold for what is looked up there.
   const bool look = !call.arguments.filter || !client.no_touch;

@@ -61,6 +61,7 @@ class Router {
         scripts_(api, ctx) {}
 
   Verdict judge(const Call& call);
+  Verdict judge(const Call& call, KeySlots keys, Instant now);  // where its slots are known
   Verdict judge_keys(const Call& call, KeySlots keys, Instant now);
   Verdict judge_keyless(const Call& call, Instant now);
   // Where clients know nothing of slots. What a replica has against a command it says itself.

@@ -4,12 +4,6 @@
 
 namespace vswim::module {
 
-Answer::Answer(Answer&& other) noexcept
-    : api_(other.api_),
-      reply_(std::exchange(other.reply_, nullptr)),
-      late_(std::move(other.late_)),
-      error_(std::move(other.error_)) {}
-
 Answer& Answer::operator=(Answer&& other) noexcept {
   clear();
   api_ = other.api_;
@@ -17,10 +11,6 @@ Answer& Answer::operator=(Answer&& other) noexcept {
   late_ = std::move(other.late_);
   error_ = std::move(other.error_);
   return *this;
-}
-
-void Answer::clear() {
-  if (reply_) api_->FreeCallReply(std::exchange(reply_, nullptr));
 }
 
 std::size_t Answer::size() const {

@@ -35,7 +35,11 @@ class Answer {
   Answer(const Api& api, CallReply* reply) : api_(&api), reply_(reply) {}
   Answer(const Api& api, std::string error) : api_(&api), error_(std::move(error)) {}
   Answer(const Api& api, std::shared_ptr<const LateReply> late) : api_(&api), late_(std::move(late)) {}
-  Answer(Answer&& other) noexcept;
+  Answer(Answer&& other) noexcept
+      : api_(other.api_),
+        reply_(std::exchange(other.reply_, nullptr)),
+        late_(std::move(other.late_)),
+        error_(std::move(other.error_)) {}
   Answer& operator=(Answer&& other) noexcept;
   ~Answer() { clear(); }
 
@@ -50,7 +54,9 @@ class Answer {
   bool pass_on(Ctx* ctx, std::uint64_t client) const;
 
  private:
-  void clear();
+  void clear() {
+    if (reply_) api_->FreeCallReply(std::exchange(reply_, nullptr));
+  }
 
   const Api* api_;
   CallReply* reply_ = nullptr;
