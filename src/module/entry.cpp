@@ -49,7 +49,6 @@ void run_due(Ctx* timer, void* run) { host().detached().due(timer, run); }
 
 // ---- events ----
 void on_filter(FilterCtx* filter) { host().filter().on_command(filter); }
-void on_filter_during_call(FilterCtx* filter) { host().filter().on_command_during_call(filter); }
 void on_turn(int, void*, int) { host().turn(); }
 void on_info(InfoCtx* info, int crash_report) { host().info().add_section(info, crash_report != 0); }
 void on_signal(int signal) {
@@ -134,8 +133,7 @@ bool subscribe(Ctx* ctx) {
     if (api.SubscribeToServerEvent(ctx, which, function) != api_ok) return false;
   }
   return follow_keys_of_others(ctx) && api.RegisterInfoFunc(ctx, on_info) == api_ok &&
-         api.RegisterCommandFilter(ctx, on_filter, filter_no_self) &&
-         api.RegisterCommandFilter(ctx, on_filter_during_call, 0);
+         api.RegisterCommandFilter(ctx, on_filter, 0);
 }
 
 // ---- other modules ----

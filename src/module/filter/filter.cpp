@@ -128,7 +128,7 @@ bool Filter::is_stream(std::uint64_t id) {
 
 void Filter::on_command_during_call(FilterCtx* filter) {
   if (!call_expected_) {
-    if (calls_ > 0) on_command(filter);
+    if (calls_ > 0) look_at(filter, false);
     return;
   }
   call_expected_ = false;

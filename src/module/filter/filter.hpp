@@ -50,10 +50,9 @@ class Filter {
          const core::RoutingTable& table, const Situation& situation, Fence& fence, Access& access,
          const OrderNames& names, Hooks hooks);
 
-  void on_command(FilterCtx* filter) { look_at(filter, false); }
-  // While this module's Call runs, its commands come from here: the call itself passes, a script's inner
-  // commands and other clients' (the server serves some while a script is slow) are judged as ever.
-  void on_command_during_call(FilterCtx* filter);
+  void on_command(FilterCtx* filter) {
+    api.calls == 0 ? look_at(filter, false) : on_command_during_call(filter);
+  }
   // `let_go`: words that the call has taken over by the time it comes by here; they are released and set to null.
   // The server packs values only while it is the only one that holds them.
   void call_begins(std::span<String*> let_go = {}) {
@@ -131,6 +130,9 @@ class Filter {
 
  private:
   void look_at(FilterCtx* filter, bool by_own_name);
+  // While this module's Call runs, its commands come from here: the call itself passes, a script's inner
+  // commands and other clients' (the server serves some while a script is slow) are judged as ever.
+  void on_command_during_call(FilterCtx* filter);
   void on_own_name(const Arguments& arguments, ClientState* client);
   // ---- filter_in_set.cpp ----
   void in_set(const Call& call);

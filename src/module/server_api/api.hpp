@@ -107,7 +107,6 @@ constexpr unsigned immutable = 1U << 0, sensitive = 1U << 1, memory = 1U << 7;
 namespace open_key {
 constexpr int read = 1 << 0, no_touch = 1 << 16, no_notify = 1 << 17, no_stats = 1 << 18, no_expire = 1 << 19;
 }
-constexpr int filter_no_self = 1 << 0;         // not called for this module's own Calls
 constexpr int loop_readable = 1;               // EventLoopAdd
 constexpr int block_until_signalled = 1 << 0;  // BlockClientOnKeysWithFlags: whether or not the key exists
 constexpr std::uint64_t aof_client_id = UINT64_MAX;
@@ -267,11 +266,19 @@ struct Api {
   VSWIM_API_REQUIRED(VSWIM_DECLARE)
   VSWIM_API_OPTIONAL(VSWIM_DECLARE)
 #undef VSWIM_DECLARE
-  // By the name that this server has for the command at present: as users type it.
-  CallReply* (*CallAsTyped)(Ctx*, const char*, const char*, ...) = nullptr;
+  CallReply* (*CallUncounted)(Ctx*, const char*, const char*, ...) = nullptr;
+  mutable int calls = 0;  // of this module that are under way: the filter is asked about their commands, too
   CommandNames names;
   bool gives_own_words = false;  // a command of this module's has the server's own list (requirements.hpp)
 
+  // By the name that this server has for the command at present: as users type it.
+  template <class... Arguments>
+  CallReply* CallAsTyped(Ctx* ctx, const char* name, const char* format, Arguments... arguments) const {
+    ++calls;
+    CallReply* reply = CallUncounted(ctx, name, format, arguments...);
+    --calls;
+    return reply;
+  }
   // By the command's own name, whatever rename-command made of it. Nothing is replicated.
   template <class... Arguments>
   CallReply* Call(Ctx* ctx, const char* name, UnreplicatedFormat format, Arguments... arguments) const {

@@ -31,7 +31,7 @@ CallReply* call(Ctx*, const char*, const char*, ...) {
 TEST_CASE("a server that gives commands a copy of their words is found out, and nothing is released twice",
           "[module][requirements]") {
   Api api{};
-  api.CallAsTyped = call;
+  api.CallUncounted = call;
   api.CreateString = [](Ctx*, const char*, std::size_t) { return &server->word; };
   api.HoldString = [](Ctx*, String* string) { return ++string->references, string; };
   api.FreeString = [](Ctx*, String* string) { --string->references; };
