@@ -58,6 +58,17 @@ using Keys = std::vector<std::string>;
 
 }  // namespace
 
+TEST_CASE("long names that make the same number are told apart", "[module]") {
+  CommandTable table;
+  table.add(plain("abcdefghi", 1, 1, 1));
+  CHECK_FALSE(table.find("ibcdefgha"));
+  table.add(plain("ibcdefgha", 2, 2, 1));
+  REQUIRE(table.size() == 2);
+  CHECK(table.find("ABCDEFGHI")->typed_number == table.find("IBCDEFGHA")->typed_number);
+  CHECK(table.find("ABCDEFGHI")->first == 1);
+  CHECK(table.find("IBCDEFGHA")->first == 2);
+}
+
 TEST_CASE("commands are found in any case, subcommands below their container", "[module]") {
   CommandTable table;
   table.add(plain("GET", 1, 1, 1));
