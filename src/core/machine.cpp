@@ -52,8 +52,8 @@ bool Machine::has_own_data() const {
 bool Machine::lacks_data() const {
   const auto& has = engine.report;
   if (has.loading || !is_replica_role()) return has.loading;
-  const bool synced = has.is_replica && has.completed_sync;
-  return has.sync_in_progress || !(synced || (has.keys > 0 && has_own_data()));
+  const bool synced = has.is_replica && has.completed_sync && !has.sync_in_progress;
+  return !(synced || (has.keys > 0 && has_own_data()));
 }
 
 EngineReport Machine::loaded_report(bool of_any_age) const {
