@@ -36,9 +36,7 @@ bool is_paused(const Machine& m) { return m.log.in_sync() && m.log.in_sync()->va
 // Replicas without which nothing is confirmed.
 std::set<NodeId> counted(const Machine& m) { return is_paused(m) ? std::set<NodeId>{} : others_named(m); }
 
-bool is_lost(const Machine& m, const NodeId& node) {
-  return !m.is_peer(node) || m.view.member(node)->health == contract::Health::fail;
-}
+bool is_lost(const Machine& m, const NodeId& node) { return !m.is_peer(node) || !m.view.is_alive(node); }
 
 // This shard's. Whoever was forgotten may, and a user who knows better says FORCE; not who lives in another shard by now, or
 // a server whose place another one has taken: its disk is lost.

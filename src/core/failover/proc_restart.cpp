@@ -136,8 +136,7 @@ void ask_who_returns(Machine& m) {
   // Somebody has written: who was asked before that, and stood still since, does not take over any more either.
   if (m.engine.report.keys > 0 && propose_itself(m)) r.empty = false;
   std::erase_if(r.answers, [&](const auto& answer) {  // its next life may bring more
-    const auto* member = m.view.member(answer.first);
-    return member == nullptr || member->health == contract::Health::fail;
+    return !m.view.is_alive(answer.first);
   });
   auto peers = r.empty ? m.reachable_peers() : std::vector<NodeId>{};
   std::erase_if(peers, [&](const NodeId& peer) { return is_known_empty(m, peer); });

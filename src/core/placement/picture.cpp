@@ -18,13 +18,10 @@ PlacedServer placed(const Machine& m, const contract::Member& member) {
 }
 
 std::set<ShardId> shards_with_slots(const Machine& m) {
-  std::vector<bool> owns(m.table.routes.size());
-  for (const auto owner : m.table.owner) {
-    if (owner < owns.size()) owns[owner] = true;
-  }
   std::set<ShardId> shards;
-  for (std::size_t i = 0; i < owns.size(); ++i) {
-    if (owns[i]) shards.insert(m.table.routes[i].shard);
+  for (const auto& range : m.table.stretches) {
+    const auto owner = m.table.owner[range.first];
+    if (owner != RoutingTable::unowned) shards.insert(m.table.routes[owner].shard);
   }
   return shards;
 }
