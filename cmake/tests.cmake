@@ -20,6 +20,8 @@ function(vswim_catch name)
   endif()
   vswim_program(${name} ${ARG_SOURCES} LINKS ${ARG_LINKS} Catch2::Catch2WithMain)
   target_compile_definitions(${name} PRIVATE VSWIM_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+  # CI builds unit tests only where warnings are no errors (VSWIM_FASTER). This one comes with each new field of a struct.
+  target_compile_options(${name} PRIVATE -Werror=missing-field-initializers)
   if(TARGET label_${ARG_LABEL})
     add_dependencies(label_${ARG_LABEL} ${name})
   endif()

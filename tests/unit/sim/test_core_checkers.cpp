@@ -228,9 +228,9 @@ TEST_CASE("I22 goes red when a primary resumes with less while a replica has run
   primaryships.on_register(ids.shard, reg("primaryship", ids.a.hex(), 3));
   CoresSeen cores{serving(0, ids.a, ids.shard, 3), serving(1, ids.b, ids.shard, 3)};
   cores[1].primary_here = false;
-  core::EngineReport primary{false, false, false, false, 100, "h", {}, true, 0, 10, 0, {}, 1, {}, {}};
-  core::EngineReport replica{true, true, false, false, 100, "h", {}, true, 0, 10, 0, {}, 0, {}, {}};
-  core::EngineReport returned{false, false, false, false, 60, "h", {}, true, 0, 6, 60, {}, 0, {}, {}};
+  core::EngineReport primary{false, false, false, false, 100, "h", {}, true, 0, 10, 0, {}, 0, 1, {}, {}};
+  core::EngineReport replica{true, true, false, false, 100, "h", {}, true, 0, 10, 0, {}, 0, 0, {}, {}};
+  core::EngineReport returned{false, false, false, false, 60, "h", {}, true, 0, 6, 60, {}, 0, 0, {}, {}};
   checker.on_core(now, cores[0], primary, cores);
   checker.on_core(now, cores[1], replica, cores);
   checker.on_turn(now, 1);
