@@ -111,6 +111,14 @@ void Provider::State::send_gossip_round(Instant now) {
   }
 }
 
+// A round of rumours misses somebody now and then, and a client may be waiting there for just this news.
+void Provider::State::tell_everybody() {
+  const auto batches = global->fill(settings.datagram_bytes_max * 3 / 4, swim->size());
+  if (batches.empty()) return;
+  for (const auto& node : swim->sample(swim->size(), rng))
+    send_gossip(node, contract::Scope::global, batches, false);
+}
+
 // A batch too large to be a rumour (thousands of slots) is streamed to a few, who do the same; where that
 // does not do, a repair is begun with them.
 void Provider::State::push_large_news() {

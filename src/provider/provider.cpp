@@ -148,6 +148,8 @@ void Provider::State::submit(Instant now, const contract::Operation& operation) 
                  [&](const contract::UpdateGossip& update) {
                    auto& space = update.scope == contract::Scope::global ? *global : *shard_gossip;
                    const auto written = space.write(now, update.batch);
+                   const bool is_news = written == gossip::WriteOutcome::ok && &space == &*global;
+                   if (is_news && swim->size() <= round_reaches) tell_everybody();
                    pump(now);  // own writes are notified before their completion
                    complete(update.ticket,
                             written == gossip::WriteOutcome::ok      ? contract::Outcome::ok

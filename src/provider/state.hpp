@@ -285,6 +285,7 @@ struct Provider::State {
   void send_swim(swim::Datagram datagram);
   void send_seat(const ShardId& shard, const std::vector<shard_log::Send>& sends);  // none to this node
   void send_gossip_round(Instant now);
+  void tell_everybody();
   void push_large_news();
   void repair_with(const NodeId& node, contract::Scope scope, gossip::Grain grain);
   void send_gossip(const NodeId& node, contract::Scope scope, std::vector<gossip::BatchUpdate> batches,
