@@ -17,12 +17,11 @@ Duration ShardLog::State::shortest_lease() const {
   return std::min(settings.lease_ttl, std::max(fraction(4), lease_min));
 }
 
-// While the voters change D stands still (rule S2), for as long as their disks take.
 Duration ShardLog::State::wanted_lease(Instant now) const {
   const auto& office = *leading();
   const auto watch = std::min(settings.lease_ttl * watched_ttls, settings.delays_remembered);
-  if (now < office.since + watch || office.install || log.seal_of(configuration.epoch) != nullptr)
-    return settings.lease_ttl;
+  const bool sealed = office.install || log.seal_of(configuration.epoch) != nullptr;
+  if (sealed || now < std::max(office.since, office.seal_wanted_at) + watch) return settings.lease_ttl;
   return std::clamp(punctuality.lease_needed(), shortest_lease(), settings.lease_ttl);
 }
 
@@ -37,6 +36,16 @@ bool ShardLog::State::adapt_lease(Instant now) {
   return true;
 }
 
+// While the voters change D stands still (rule S2), for as long as their disks take. So a heartbeat that binds for T goes
+// first, at once, and the Seal behind it.
+bool ShardLog::State::ready_to_seal(Instant now) {
+  auto& office = *leading();
+  office.seal_wanted_at = now;
+  if (office.lease == settings.lease_ttl) return true;
+  office.heartbeat_at = std::min(office.heartbeat_at, now + microseconds(1));
+  return false;
+}
+
 // Rule L2: when a heartbeat that binds for T would have been sent, to end with this one.
 Instant ShardLog::State::as_of_full_length(const Leader& office, Instant sent) const {
   if (!VSWIM_RULE(l2_length)) return sent;
@@ -46,22 +55,20 @@ Instant ShardLog::State::as_of_full_length(const Leader& office, Instant sent) c
 // ---- at the others ----
 
 void ShardLog::State::note_lease(Instant now, const NodeId& from, Duration lease) {
-  if (lease < settings.lease_ttl || from == last_short.leader)
-    last_short = {from, std::min(lease, settings.lease_ttl), now};
+  if (lease < settings.lease_ttl || (last_short && last_short->leader == from))
+    last_short = ShortLease{from, std::min(lease, settings.lease_ttl), now};
 }
 
 Duration ShardLog::State::followed_lease() const {
-  return last_short.told_at == heard_at && !last_short.leader.is_nil() ? last_short.lease
-                                                                       : settings.lease_ttl;
+  return last_short && last_short->told_at == heard_at ? last_short->lease : settings.lease_ttl;
 }
 
 Duration ShardLog::lease_of(const NodeId& node, Instant now) const {
   const auto& state = *state_;
-  if (node.is_nil()) return state.settings.lease_ttl;
   if (node == state.seat.node && leads()) return state.leading()->lease;
-  const bool told =
-      node == state.last_short.leader && now < state.last_short.told_at + state.settings.lease_ttl * 2;
-  return told ? state.last_short.lease : state.settings.lease_ttl;
+  const auto& last = state.last_short;
+  const bool told = last && last->leader == node && now < last->told_at + state.settings.lease_ttl * 2;
+  return told ? last->lease : state.settings.lease_ttl;
 }
 
 }  // namespace vswim::shard_log

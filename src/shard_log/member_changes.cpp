@@ -263,7 +263,7 @@ void ShardLog::State::tick_changes(Instant now) {
     }
     return;
   }
-  if (!enough_alive(now, voters)) return;
+  if (!enough_alive(now, voters) || !ready_to_seal(now)) return;
   if (witness.voter) told_no_witness = false;
   seal(now, {configuration.epoch.next(), std::move(voters)});
 }

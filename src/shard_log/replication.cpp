@@ -69,14 +69,14 @@ void ShardLog::State::step_aside(Instant now) {
 bool ShardLog::State::waits_its_turn(const Leader& office, const Peer& peer, Instant now) const {
   if (peer.voter.role != Role::witness) return false;
   const auto members = std::ranges::count(configuration.voters, Role::data, &Voter::role);
-  if (members >= 3) return now < peer.told_at + beat(office) * 6 - beat(office) / 2;
+  if (members >= 3) return now < peer.told_at + rest(office, 6);
   Instant newest = Instant::long_ago();
   for (const auto& [node, other] : office.peers) {
     if (other.voter.role != Role::witness || node == peer.voter.node) continue;
     if (std::pair(other.told_at, node) < std::pair(peer.told_at, peer.voter.node)) return true;
     newest = std::max(newest, other.told_at);
   }
-  return now < newest + beat(office) * 2 - beat(office) / 2;
+  return now < newest + rest(office, 2);
 }
 
 void ShardLog::State::heartbeat(Instant now) {
@@ -111,7 +111,7 @@ void ShardLog::State::heartbeat(Instant now) {
   });
   for (auto& [node, peer] : office.peers) {
     const bool heard = peer.heard >= peer.told_at;
-    const bool rests = heard && now < peer.told_at + beat(office) * 2 - beat(office) / 2;
+    const bool rests = heard && now < peer.told_at + rest(office, 2);
     if (!adapted && (rests || (all_heard && waits_its_turn(office, peer, now)))) continue;
     out.send(node, blank_append(now, office));
     note_told(now, peer);

@@ -15,7 +15,6 @@ void ShardLog::State::seal(Instant now, Configuration next) {
   Entry entry;
   entry.seal = std::move(next);
   append_entry(*leading(), std::move(entry));
-  adapt_lease(now);
   advance(now);
 }
 

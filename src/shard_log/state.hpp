@@ -116,6 +116,7 @@ struct Leader {
   Instant heartbeat_at;
   Duration lease;  // what heartbeats bind for, T at most, since
   Instant lease_since = Instant::long_ago();
+  Instant seal_wanted_at = Instant::long_ago();
   std::map<NodeId, RegisterState::Newest> logged;         // newest proposal in the log, by proposer
   std::deque<std::pair<Revision, Instant>> commit_times;  // of what somebody with a lease may still not show
   std::optional<NodeId> predecessor;                      // led before us, and was not heard of since
@@ -196,11 +197,12 @@ struct ShardLog::State {
 
   // leases shorter than T
   Punctuality punctuality;
-  struct {
+  struct ShortLease {
     NodeId leader;
     Duration lease;
     Instant told_at;
-  } last_short{};  // the last leader that had any, and its last heartbeat
+  };
+  std::optional<ShortLease> last_short;  // the last leader that had any, and its last heartbeat
 
   // stand-ins
   std::set<NodeId> stand_ins;               // members whose newest word came from theirs
@@ -244,6 +246,10 @@ struct ShardLog::State {
   // missing, and an idle shard costs half of that.
   Duration idle_pace() const { return interval() * 2; }
   Duration beat(const Leader& office) const { return office.lease / settings.heartbeats_per_lease; }
+  // After so long the next heartbeat is the one that is `beats` away.
+  Duration rest(const Leader& office, std::int64_t beats) const {
+    return beat(office) * beats - beat(office) / 2;
+  }
   Duration fraction(std::int64_t part) const { return settings.lease_ttl / part; }
   Leader* leading() { return std::get_if<Leader>(&role); }
   const Leader* leading() const { return std::get_if<Leader>(&role); }
@@ -361,6 +367,7 @@ struct ShardLog::State {
   Duration shortest_lease() const;
   Duration wanted_lease(Instant now) const;
   bool adapt_lease(Instant now);  // true: it has changed
+  bool ready_to_seal(Instant now);
   Instant as_of_full_length(const Leader& office, Instant sent) const;
   void note_lease(Instant now, const NodeId& from, Duration lease);
   Duration followed_lease() const;  // of the heartbeat that was heard last
