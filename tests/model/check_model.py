@@ -3,7 +3,7 @@
 
 usage: check_model.py [--wide] [--table] [--trace RUN/RULE] [--build FOLDER] [run...]
 
-  run          leases, slow, writes, releases, seals, handover, drift, or a model's name for all of its runs
+  run          leases, slow, short, writes, releases, seals, handover, drift, or a model's name for all of its runs
   --wide       the same models with larger bounds (minutes, gigabytes), unmutated only
   --table      prints markdown
   --trace      the story of one counterexample, such as leases/l4b
@@ -32,6 +32,7 @@ RUNS = {
     "deaths": ("leases", ["LEN=3"], {"CRASHES": 2, "NOTICES": 1}, "l11 l11_grants l7_grants"),
     "writes": ("leases", ["LEN=4"], {}, "l4b whole"),
     "slow": ("leases", ["LEN=3", "T=2", "SLOW_ELECTIONS"], {}, "l1 l2 l4"),
+    "short": ("leases", ["LEN=3", "T=2", "SHORT_LEASES"], {}, "l2_length"),
     "seals": ("seals", ["LEN=4", "EPOCHS=3"], {"CRASHES": 1},
               "l1 l7 s1 s1_d s2 s2_self s3 s3_support s4 s5 seal_order"),
     "handover": ("seals", ["LEN=4", "EPOCHS=3"], {"RELEASES": 1, "LEASES": 1}, "l9 l9_removed s1_ack"),

@@ -4,7 +4,8 @@
    Nodes: A and B are data voters with a Core, W is a witness. Ballots: A's are odd, B's even.
 
    What stands for what
-   - Time: T ticks, the same rate everywhere (drift.pml has the rates). A timer holds what is left.
+   - Time: T ticks, the same rate everywhere (drift.pml has the rates). A timer holds what is left. With
+     SHORT_LEASES the leader chooses for each heartbeat whether it binds for T or for one tick.
    - A log is (ballot, length): what was accepted under a ballot is a prefix of what its leader wrote under it, and there
      is one leader per ballot (I2). LOG(b, k) is what the leader of b wrote, kept after it is gone: any of its messages
      may still arrive, twice, late, in any order, or never.
@@ -342,20 +343,26 @@ inline accept(v, b) {
   fi
 }
 
-#define SUPPORT(v, l) \
+/* A heartbeat says for how long its answer binds. */
+#ifdef SHORT_LEASES
+#define SUPPORT(v, l) SUPPORT_FOR(v, l, T) SUPPORT_FOR(v, l, 1)
+#else
+#define SUPPORT(v, l) SUPPORT_FOR(v, l, T)
+#endif
+#define SUPPORT_FOR(v, l, ticks) \
   DO(leads[l] && promised[v] <= promised[l] && (silence[v] == 0 || promised[v] == promised[l]) && !OWES_ANOTHER(v, promised[l]) && \
-    (support[v] < T || lease_d[l] < T), \
-     support_leader(v, l))
-inline support_leader(v, l) {
+    (support[v] < ticks || lease_d[l] < ticks), \
+     support_leader(v, l, ticks))
+inline support_leader(v, l, ticks) {
   if
   :: v != W && promised[v] < promised[l] -> step_down(v)
   :: else
   fi;
   promised[v] = promised[l];
   durable(v);
-  support[v] = T;
-  lease_d[l] = T;
-  printf("%d supports %d\n", v, l)
+  support[v] = MAX(support[v], ticks);
+  lease_d[l] = (RULE(l2_length) -> MAX(lease_d[l], ticks) : T);
+  printf("%d supports %d for %d\n", v, l, ticks)
 }
 
 /* L2 off: the leader's own word is enough. */

@@ -35,6 +35,7 @@
 #define off_l11 40           /* a notice of a death is about one start, and the ballot that it led */
 #define off_l11_grants 41    /* what the dead one had granted to others is remembered as after a release */
 #define off_l7_grants 42     /* after a start a voter tells of leases as after a release */
+#define off_l2_length 43     /* D counts for as long as the heartbeat said */
 #define off_l1_self 21    /* a leader is a voter: bound by its own D and grants */
 #define off_s1_d 33          /* a finisher has no D (the rest of S1 holds) */
 #define off_s1_ack 34        /* a finisher acknowledges nothing */
