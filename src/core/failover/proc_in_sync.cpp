@@ -36,8 +36,6 @@ bool is_paused(const Machine& m) { return m.log.in_sync() && m.log.in_sync()->va
 // Replicas without which nothing is confirmed.
 std::set<NodeId> counted(const Machine& m) { return is_paused(m) ? std::set<NodeId>{} : others_named(m); }
 
-bool is_lost(const Machine& m, const NodeId& node) { return !m.is_peer(node) || !m.view.is_alive(node); }
-
 // This shard's. Whoever was forgotten may, and a user who knows better says FORCE; not who lives in another shard by now, or
 // a server whose place another one has taken: its disk is lost.
 bool may_have_data(const Machine& m, const NodeId& node) {
@@ -61,7 +59,7 @@ std::set<NodeId> wanted_list(Machine& m) {
     const bool behind = has(s, node) < s.awaited;
     const auto since = behind ? s.behind_since.try_emplace(node, m.now).first->second : m.now;
     if (!behind) s.behind_since.erase(node);
-    if (behind && (is_lost(m, node) || !can_keep(m, node) || m.due(since + m.settings.lease_ttl))) continue;
+    if (behind && (m.is_gone(node) || !can_keep(m, node) || m.due(since + m.settings.lease_ttl))) continue;
     wanted.insert(node);
   }
   // What is confirmed stands still while the list is paused: who comes back has more than that.
@@ -154,7 +152,7 @@ void confirm(Machine& m) {
 // Where a primary alone confirms nothing, it says so while no replica lives, also when nobody asks: what was confirmed
 // stands still then, and all who are named have it.
 InSyncList next_list(const Machine& m, const std::set<NodeId>& wanted) {
-  const auto lost = [&](const NodeId& node) { return is_lost(m, node); };
+  const auto lost = [&](const NodeId& node) { return m.is_gone(node); };
   const bool paused = !m.in_sync.alone_counts && std::ranges::all_of(wanted, lost);
   InSyncList list{paused && is_named(m, m.view.self()) ? m.log.in_sync()->value.nodes : wanted, paused};
   std::erase_if(list.nodes, [&](const NodeId& node) { return !m.is_peer(node); });
@@ -245,7 +243,7 @@ void step_in_sync(Machine& m) {
 // and stands aside for those who are there.
 bool lacks_confirmed(const Machine& m) {
   if (!VSWIM_RULE(in_sync) || !m.log.in_sync() || has_confirmed(m)) return false;
-  const auto may_return = [&](const NodeId& node) { return is_lost(m, node) && may_have_data(m, node); };
+  const auto may_return = [&](const NodeId& node) { return m.is_gone(node) && may_have_data(m, node); };
   auto keepers = have_confirmed(m);
   if (m.restart.announced_by && m.now < m.restart.announced_until) keepers.erase(*m.restart.announced_by);
   return std::ranges::any_of(keepers, may_return) || (!is_named(m, m.view.self()) && !keepers.empty()) ||

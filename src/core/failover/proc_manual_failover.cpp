@@ -124,8 +124,7 @@ Reply start_manual_failover(Machine& m, bool force, bool takeover) {
     return Reply::error(orphan ? "ERR I'm a replica but my master is unknown to me"
                                : "ERR You should send CLUSTER FAILOVER to a replica");
   }
-  const bool gone = !m.is_peer(named->node) || !m.view.is_alive(named->node);
-  if (gone && !force) {
+  if (m.is_gone(named->node) && !force) {
     return Reply::error("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE");
   }
   if (m.end.phase != EndState::Phase::idle) return Reply::error("ERR this node is shutting down");

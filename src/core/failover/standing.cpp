@@ -23,8 +23,7 @@ bool left_alone(const Machine& m) {
 // The primary is gone, and nobody of the shard has a copy that counts.
 bool nothing_is_left(const Machine& m) {
   const auto& named = m.log.primaryship();
-  const auto gone = [&](const NodeId& node) { return !m.is_peer(node) || !m.view.is_alive(node); };
-  return named && gone(named->node) &&
+  return named && m.is_gone(named->node) &&
          std::ranges::none_of(m.view.members_of(m.view.own_shard()), [&](const NodeId& node) {
            const auto offset = m.view.offset(node);
            return node != named->node && offset && offset->may_stand;
