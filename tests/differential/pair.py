@@ -78,7 +78,8 @@ class Pair:
                 end.side.begin()
             native, module = (f"({end})" if end else "(goes on)" for end in ends)
             # What ends both servers at the same place is a fault of the server.
-            return None if native == module else Difference(self.at, SERVER, lines[self.at].words, native, module)
+            alike = native == module and " ended: " in native
+            return None if alike else Difference(self.at, SERVER, lines[self.at].words, native, module)
 
     def compare(self, lines, verdict, patience):
         for name in LISTENERS:
