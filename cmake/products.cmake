@@ -18,6 +18,7 @@ function(vswim_shared name map)
   endforeach()
   target_link_options(${name} PRIVATE -Wl,--version-script=${PROJECT_BINARY_DIR}/${map}
                       -Wl,--wrap=realpath,--wrap=getcwd,--wrap=strdup,-u,__wrap_strdup # src/runtime/own_memory.cpp
+                      -Wl,-u,ask_for_static_tls # src/runtime/static_tls.cpp
                       -Wl,--wrap=_dl_find_object,-u,__wrap__dl_find_object) # src/runtime/own_unwinding.cpp
   if(NOT VSWIM_SANITIZE) # libc is all that it needs where it is loaded; what libstdc++ takes of newer ones is unused and goes
     target_link_options(${name} PRIVATE -Wl,-z,defs -Wl,--gc-sections -static-libstdc++ -static-libgcc)

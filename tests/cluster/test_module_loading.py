@@ -76,6 +76,12 @@ def settings(version):
         check.equal("a chosen delay stays", server.client()("CONFIG", "GET", "repl-diskless-sync-delay")[1], "5")
 
 
+def threads_make_no_arenas(version):
+    with Server(version) as server, Server(version, module=None) as plain:
+        ours, theirs = (c("MEMORY", "MALLOC-STATS").count("assigned threads") for c in (serve_all_slots(server), plain.client()))
+        check.equal("jemalloc has the arenas of a plain server", ours, theirs)
+
+
 def run(version):
     print(f"-- valkey {version}")
     refused(version, "cluster-enabled yes", ["set cluster-enabled no"], ["cluster-enabled yes"])
@@ -88,6 +94,8 @@ def run(version):
     refused_at_run_time(version)
     keys_above_database_zero(version)
     settings(version)
+    if version != "8.0":  # which gives modules its own malloc
+        threads_make_no_arenas(version)
 
 
 for one in VERSIONS if len(sys.argv) < 2 else sys.argv[1:]:
