@@ -343,8 +343,10 @@ void Core::on_timer(Instant now) {
 void Core::on_turn(Instant now) {
   auto& m = *state_;
   if (now + early >= m.next_second) m.next_second = std::min(m.next_second, now);
-  if (now >= next_deadline()) on_timer(now);
+  if (is_due_soon(now)) on_timer(now);
 }
+
+bool Core::is_due_soon(Instant now) const { return now + early >= next_deadline(); }
 
 Instant Core::next_deadline() const { return std::min(state_->wake, state_->next_second); }
 

@@ -187,7 +187,11 @@ void Host::after_beat() {
   access_.users_changed();  // other modules may change them unseen
   engine_.mark_aof();
   const bool idle = engine_.keys() == reported_.keys && now < core_.routing().lease_until;
-  if (!idle || now >= next_beat_) work(now);
+  if (!idle || now >= next_beat_) return work(now);
+  if (!core_.is_due_soon(now)) return;
+  core_.on_turn(now);
+  pump();
+  arm(now);
 }
 
 void Host::work(Instant now) {
