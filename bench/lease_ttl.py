@@ -4,7 +4,7 @@ three primaries and three replicas for each T (swim.lease-ttl-ms), all side by s
 same moments. Each server has a network namespace of its own. Prints JSON; progress goes to stderr. Needs root, ip and nft.
 
 usage: bench/lease_ttl.py [--leases 1000,500,250] [--minutes 4] [--conditions idle,busy,save,isolated] [--busy 25]
-                          [--heap-mb 1024] [--isolations 5] [--server 9.1] [--adaptive] [--save-every 0]
+                          [--heap-mb 1024] [--isolations 5] [--server 9.1] [--adaptive-lease] [--save-every 0]
   idle       nothing but a write every 20 ms in each cluster
   busy       and so many processes a core that compute all the time
   save       and a primary of each cluster saves all the time (BGSAVE), with a heap of so much
@@ -48,7 +48,7 @@ options.add_argument("--conditions", type=conditions, default=",".join(CONDITION
 options.add_argument("--busy", type=int, default=25)
 options.add_argument("--heap-mb", type=int, default=1024)
 options.add_argument("--save-every", type=float, default=0, help="seconds from one save to the next, at least")
-options.add_argument("--adaptive", action="store_true", help="with swim.adaptive-lease")
+options.add_argument("--adaptive-lease", action="store_true", help="with swim.adaptive-lease")
 options.add_argument("--isolations", type=int, default=5)
 options.add_argument("--server", default="9.1")
 
@@ -161,7 +161,7 @@ def measure(chosen):
     from network import Network
     from processes import new_folder, spawn
 
-    config = {"swim.adaptive-lease": "yes"} if chosen.adaptive else {}
+    config = {"swim.adaptive-lease": "yes"} if chosen.adaptive_lease else {}
     clusters = {lease: Network(6, trace=False, config=config | {"swim.lease-ttl-ms": lease}) for lease in chosen.leases}
     for lease, cluster in clusters.items():
         cluster.start().create(replicas=1)
@@ -200,7 +200,7 @@ def main():
 
     report = {"bench": "lease_ttl", "server": chosen.server, "machine": machine(), "heap_mb": chosen.heap_mb, "busy": chosen.busy}
     try:
-        print(json.dumps(report | {"adaptive": chosen.adaptive, "runs": measure(chosen)}, indent=2))
+        print(json.dumps(report | {"adaptive": chosen.adaptive_lease, "runs": measure(chosen)}, indent=2))
     except Skipped as reason:
         sys.exit(f"{reason}")
 
