@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Servers that are lost at one moment and stay away, under writers: how long does the writer wait that waits longest? Each
-shard keeps one server at least. Prints JSON; who was lost, and what the judge of the replies found, goes to stderr.
+shard keeps one server at least. Prints JSON; who was lost, what the judge of the replies found, and the servers' logs of slow
+rounds go to stderr.
 
 usage: bench/kills.py [--count 200] [--sizes 2,3,4] [--seed N]
   --count, --sizes   rounds in which the seed draws who is killed, and their shards; other rounds have three shards of two
@@ -28,6 +29,7 @@ from rounds import SEED, Tally  # noqa: E402
 from test_kills_at_once import all_but_the_last, all_replicas, any_but_one_of_each, form, one_round  # noqa: E402
 
 LIMIT_S = 15
+SLOW_S = 0.3
 FEW_ROUNDS = 3
 PAIRS = [2, 2, 2]
 
@@ -47,7 +49,13 @@ def measure(
     rng, tally = random.Random(SEED), Tally(lost)
     with Network(sum(sizes), config=config).start() as network:
         form(network, sizes)
-        rounds = [one_round(network, rng, tally, choose, machines, LIMIT_S) for _ in range(count)]
+        rounds = []
+        for _ in range(count):
+            before = {server: len(server.log()) for server in network}
+            rounds.append(one_round(network, rng, tally, choose, machines, LIMIT_S))
+            if not NATIVE and not machines and (rounds[-1][1] or LIMIT_S) > SLOW_S:
+                for server, length in before.items():
+                    print(f"---- {server}, {rounds[-1]}\n{server.log()[length:]}")
     tally.end()
     each = [f"{told}: {wait and round(wait, 3)}" for told, wait in rounds]
     return summary(lost, sizes, [wait for _, wait in rounds]) | {"judged": tally.sums, "each": each}
