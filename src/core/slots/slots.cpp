@@ -6,25 +6,30 @@ namespace vswim::core {
 
 namespace {
 
-// CRC16 with polynomial 0x1021, initial value 0, no reflection (XMODEM), one table entry per leading byte.
-constexpr std::array<std::uint16_t, 256> make_table() {
-  std::array<std::uint16_t, 256> table{};
-  for (unsigned byte = 0; byte < table.size(); ++byte) {
+// CRC16 with polynomial 0x1021, initial value 0, no reflection (XMODEM). tables[n][byte] is that of the byte with n zeros behind
+// it, so four bytes are looked up side by side, not one after another.
+constexpr auto tables = [] {
+  std::array<std::array<std::uint16_t, 256>, 4> made{};
+  for (unsigned byte = 0; byte < 256; ++byte) {
     unsigned remainder = byte << 8;
-    for (int bit = 0; bit < 8; ++bit) {
-      remainder = (remainder & 0x8000U) != 0 ? (remainder << 1) ^ 0x1021U : remainder << 1;
+    for (auto& table : made) {
+      for (int bit = 0; bit < 8; ++bit)
+        remainder = (remainder & 0x8000U) != 0 ? (remainder << 1) ^ 0x1021U : remainder << 1;
+      table[byte] = static_cast<std::uint16_t>(remainder);
     }
-    table[byte] = static_cast<std::uint16_t>(remainder);
   }
-  return table;
-}
-
-constexpr auto table = make_table();
+  return made;
+}();
 
 std::uint16_t crc16(std::string_view bytes) {
+  const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(bytes[at]); };
+  const std::size_t odd = bytes.size() % 4;
   unsigned crc = 0;
-  for (const char c : bytes)
-    crc = (crc << 8 & 0xffffU) ^ table[(crc >> 8 ^ static_cast<unsigned char>(c)) & 0xffU];
+  for (std::size_t at = 0; at < odd; ++at) crc ^= tables[odd - 1 - at][byte(at)];
+  for (std::size_t at = odd; at < bytes.size(); at += 4) {
+    crc = tables[3][byte(at) ^ (crc >> 8)] ^ tables[2][byte(at + 1) ^ (crc & 0xffU)] ^
+          tables[1][byte(at + 2)] ^ tables[0][byte(at + 3)];
+  }
   return static_cast<std::uint16_t>(crc);
 }
 

@@ -19,6 +19,21 @@ TEST_CASE("slots follow the cluster specification") {
   CHECK(key_slot("foo") == 12'182);
 }
 
+TEST_CASE("a key of any length has the slot that its bits give, one after another") {
+  Rng rng(1);
+  std::string key;
+  std::uint16_t crc = 0;
+  while (key.size() < 2'000) {
+    const auto byte = static_cast<std::uint16_t>(rng.below(256));
+    if (byte == '{') continue;
+    key.push_back(static_cast<char>(byte));
+    crc ^= static_cast<std::uint16_t>(byte << 8);
+    for (int bit = 0; bit < 8; ++bit)
+      crc = static_cast<std::uint16_t>(crc << 1 ^ (crc >= 0x8000 ? 0x1021 : 0));
+    REQUIRE(key_slot(key) == crc % slot_count);
+  }
+}
+
 TEST_CASE("ranges are read strictly") {
   CHECK(parse_range("5") == SlotRange{5, 5});
   CHECK(parse_range("5-9") == SlotRange{5, 9});
