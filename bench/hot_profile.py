@@ -1,0 +1,72 @@
+#!/usr/bin/python3
+"""Where the time of bench/hot_path.py goes: nanoseconds of one request in a pipeline, by whose code runs, native beside the
+module. Prints JSON, which also has the functions that differ most. Needs perf (Debian's linux-perf), and the right to use it.
+
+usage: bench/hot_profile.py [--server 8.0,9.1] [--only GET,SET,MSET,MULTI,BLPOP,PUBLISH,EVAL] [--set] [--seconds 3]
+  --set      the module with swim.slots no; "native" is then a plain server
+  --seconds  of samples, for each server and command
+"""
+import argparse
+import concurrent.futures
+import json
+import shutil
+import statistics
+import sys
+import time
+from typing import Any
+
+import hot_path
+import samples
+from failover import machine
+
+PIPELINE = 16
+OWNERS = "server", "libraries", "kernel", "module"
+FUNCTIONS_SHOWN = 12
+
+
+def profile(load: concurrent.futures.Executor, primaries: dict[str, Any], name: str, seconds: float) -> dict[str, Any]:
+    def once(some: dict[str, Any]) -> dict[str, list[float]]:
+        return hot_path.requests_ns(load, some, name, PIPELINE, 0)
+
+    unwatched = [once(primaries) for _ in range(3)]  # perf itself takes time
+    ns = {}
+    for kind, server in primaries.items():
+        with samples.of_thread(server.pid) as shares:
+            end = time.monotonic() + seconds
+            while time.monotonic() < end:
+                once({kind: server})
+        whole = statistics.median(one[kind][0] for one in unwatched)
+        ns[kind] = {where: share * whole for where, share in shares.items()}
+    more = {where: ns["module"].get(where, 0) - ns["native"].get(where, 0) for where in ns["module"] | ns["native"]}
+    most = sorted(more, key=lambda where: -abs(more[where]))[:FUNCTIONS_SHOWN]
+    by_owner = {
+        kind: {owner: round(sum(one for (whose, _), one in spent.items() if whose == owner)) for owner in OWNERS}
+        for kind, spent in ns.items()
+    }
+    return {"command": name} | by_owner | {"more": {": ".join(where): round(more[where]) for where in most}}
+
+
+def main() -> None:
+    options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    options.add_argument("--server", type=hot_path.servers, default="8.0,9.1")
+    options.add_argument("--only", type=hot_path.commands, default=",".join(hot_path.REQUESTS))
+    options.add_argument("--set", action="store_true")
+    options.add_argument("--seconds", type=hot_path.positive, default=3)
+    chosen = options.parse_args()
+    if not shutil.which("perf"):
+        options.error("perf is not installed: it is in Debian's package linux-perf")
+    if not hot_path.MODULE.is_file():
+        options.error(f"the module is not built: no file {str(hot_path.MODULE)!r}")
+    rows = []
+    with concurrent.futures.ProcessPoolExecutor(1) as load:
+        for version in chosen.server:
+            with hot_path.Primaries(version, hot_path.named([hot_path.MODULE.resolve()]), slotless=chosen.set) as primaries:
+                load.submit(int).result()  # its process must not have the pipes of perf
+                for name in chosen.only:
+                    print(f"{version}: {name}", file=sys.stderr, flush=True)
+                    rows.append({"server": version} | profile(load, primaries, name, chosen.seconds))
+    print(json.dumps({"bench": "hot_profile", "set": chosen.set, "machine": machine(), "rows": rows}, indent=1))
+
+
+if __name__ == "__main__":
+    main()
