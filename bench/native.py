@@ -234,7 +234,7 @@ class Measured:
         from servers import servers_of_this_test
 
         for server in self.servers:
-            server.kill()
+            server.lose()  # a keeper would hold the port of the next cluster
             servers_of_this_test.remove(server)
 
 
