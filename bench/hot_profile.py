@@ -28,14 +28,16 @@ def profile(load: concurrent.futures.Executor, primaries: dict[str, Any], name: 
     def once(some: dict[str, Any]) -> dict[str, list[float]]:
         return hot_path.requests_ns(load, some, name, PIPELINE, 0)
 
-    unwatched = [once(primaries) for _ in range(3)]  # perf itself takes time
+    # Without perf, which takes time itself; and in turns, since a machine's speed changes.
+    unwatched = [once(primaries) for _ in range(7)]
+    native_ns = min(one["native"][0] for one in unwatched)
     ns = {}
     for kind, server in primaries.items():
         with samples.of_thread(server.pid) as shares:
             end = time.monotonic() + seconds
             while time.monotonic() < end:
                 once({kind: server})
-        whole = statistics.median(one[kind][0] for one in unwatched)
+        whole = native_ns * statistics.median(one[kind][0] / one["native"][0] for one in unwatched)
         ns[kind] = {where: share * whole for where, share in shares.items()}
     more = {where: ns["module"].get(where, 0) - ns["native"].get(where, 0) for where in ns["module"] | ns["native"]}
     most = sorted(more, key=lambda where: -abs(more[where]))[:FUNCTIONS_SHOWN]

@@ -9,6 +9,7 @@ import json
 import pathlib
 import statistics
 import sys
+from typing import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/benchmarks.md"
@@ -71,6 +72,32 @@ def commands():
         rows.setdefault(row["command"], []).append(f"{native:.1f}, {module:.1f}: {row['module']['ratio']:.2f}")
     head = ["request", "8.0", "8.0, pipelined", "9.1", "9.1, pipelined"]
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
+
+
+def profile() -> str:
+    def cell(row: dict) -> str:
+        native, own = sum(row["native"].values()), row["module"]["module"]
+        return f"{(sum(row['module'].values()) - own) / native:.2f} + {own / native:.2f}"
+
+    rows: dict[str, list[str]] = {}
+    for row in results("hot_profile")["rows"] + results("hot_profile_set")["rows"]:
+        rows.setdefault(row["command"], []).append(cell(row))
+    head = ["pipelined request", "8.0", "9.1", "8.0, a set", "9.1, a set"]
+    return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
+
+
+def idle() -> str:
+    runs = results("idle")["runs"]
+
+    def row(text: str, value: Callable[[dict], str]) -> list[str]:
+        return [text, *(" / ".join(value(run[mode]) for run in runs) for mode in ("native", "module"))]
+
+    return table(
+        [" / ".join(str(run["nodes"]) for run in runs) + " servers", "native", "valkey-swim"],
+        row("CPU seconds a minute", lambda one: f"{one['cpu_s_per_minute']:.3f}"),
+        row("of these in the module's own thread", lambda one: f"{one['threads'].get('swim-node', 0):.2g}"),
+        row("wake-ups a second, of all threads", lambda one: f"{sum(one['wakes_per_s'].values()):.0f}"),
+    )
 
 
 def confirmed():
@@ -153,7 +180,7 @@ def kills() -> str:
     return table(["lost at one moment", "valkey-swim", "native"], *rows)
 
 
-TABLES = (failover, kills, sentinel, commands, servers, confirmed, durability, sizes)
+TABLES = (failover, kills, sentinel, commands, profile, servers, idle, confirmed, durability, sizes)
 
 
 def main():
