@@ -148,7 +148,7 @@ class Core {
   Instant next_deadline() const;
   // In the place of on_timer, for a host that is awake anyway: what is periodic may come a little early.
   void on_turn(Instant now);
-  bool is_due_soon(Instant now) const;  // then a turn now may save a wake-up: the lease has been renewed since
+  bool is_due_soon(Instant now) const;  // a turn now may save a wake-up, if the lease was renewed
   void configure(Instant now, const Settings& settings);
   // A CLUSTER command; arguments[0] is the subcommand. Exactly one CommandReply with this ticket follows, at
   // once or later (MEET, ADDSLOTS, REPLICATE, FORGET, RESET wait for the provider when the caller can block).
