@@ -288,6 +288,25 @@ def test_foretold_losses():
     foretold_losses()
 
 
+def test_outage_of_a_restart():
+    """Nobody saw the primary fail: it was back before its lease had ended. The outage began when it died all the same."""
+    if NATIVE:
+        raise Skipped("of the module's own")
+    with Cluster(6, config=CONFIG | {"swim.keeper": "no", "swim.lease-ttl-ms": 2000}).start() as cluster:
+        cluster.create(replicas=1)
+        wait_until(lambda: status(cluster[0])["verdict"] == "ok", "all is well")
+        (primary, (replica,), _), *_ = cluster.shards()
+        killed = time.time()
+        primary.kill()
+        wait_until(lambda: replica.fields("INFO", "replication").get("master_link_status") != "up", "the link is lost")
+        replica.call("CLUSTER", "INFO")  # a turn of its loop later
+        noticed = time.time()
+        primary.start()
+        (told,) = wait_until(lambda: events(replica, "failover"), "a failover")
+        began = (told["time_ms"] - told["outage_ms"]) / 1000
+        check(killed - 1 < began < noticed + 0.05, f"killed at {killed}, noticed at {noticed}: {told}")
+
+
 def test_odd_clusters():
     if NATIVE:
         raise Skipped("of the module's own")
@@ -367,4 +386,7 @@ def test_fresh_servers():
 
 if __name__ == "__main__":
     say(VERSION)
-    main(test_foretold_losses, test_odd_clusters, test_who_was_forgotten, test_small_shard, test_fresh_servers)
+    main(
+        test_foretold_losses, test_outage_of_a_restart, test_odd_clusters, test_who_was_forgotten, test_small_shard,
+        test_fresh_servers,
+    )  # fmt: skip

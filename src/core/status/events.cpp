@@ -30,7 +30,9 @@ std::string list_text(const Event& event) {
 
 std::string seconds_text(std::uint64_t ms) {
   std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.*f s", ms < 10'000 ? 2 : 0, static_cast<double>(ms) / 1'000);
+  const int digits = ms < 100 ? 3 : 2;
+  std::snprintf(text.data(), text.size(), "%.*f s", ms < 10'000 ? digits : 0,
+                static_cast<double>(ms) / 1'000);
   return text.data();
 }
 

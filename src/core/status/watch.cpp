@@ -55,6 +55,22 @@ std::string why_deposed(const Machine& m, const NodeId& node) {
   return member->health == contract::Health::fail ? "it had failed" : "it shut down";
 }
 
+// Of a primary that has just become FAIL. A process that dies closes its link; one that stands still is only
+// not heard any more. Sooner than the shortest lease only its keeper can say that it is dead.
+Instant last_sign_of_life(const Machine& m, const contract::Member& member) {
+  if (const auto lost = m.status.link_lost_at) return std::max(*lost, member.heard_at);
+  const bool told = member.heard_at == Instant{} || m.now - member.heard_at < m.settings.lease_ttl / 4;
+  return told ? m.now : member.heard_at;
+}
+
+// Of the primary that this node takes over from. One that is forced out may serve to the last.
+Instant served_until(const Machine& m, const NodeId& node) {
+  const auto& s = m.status;
+  if (m.log.primaryship()->handed_over_by == node && s.fenced_at != Instant{}) return s.fenced_at;
+  if (const auto gone = s.gone_since.find(node); gone != s.gone_since.end()) return gone->second;
+  return m.restart.announced_by == node ? s.link_lost_at.value_or(m.now) : m.now;
+}
+
 std::uint16_t number_of(State& s, const ShardId& shard) {
   const auto found = std::ranges::find(s.shards, shard);
   if (found == s.shards.end()) {
@@ -95,9 +111,7 @@ void note_members(Machine& m, const contract::MembershipChanged& next) {
     if (failed == (was->health == contract::Health::fail)) continue;
     add(m, failed ? EventKind::failed : EventKind::back, {address_of(m, member.id)});
     s.gone_since.erase(member.id);
-    // Within a lease only its keeper can say that it is dead. Who was never heard counts from now on.
-    const bool told = member.heard_at == Instant{} || m.now - member.heard_at < m.settings.lease_ttl;
-    if (failed) s.gone_since[member.id] = told ? m.now : member.heard_at;
+    if (failed) s.gone_since[member.id] = last_sign_of_life(m, member);
   }
   if (known == before.size()) return;
   std::set<NodeId> left;
@@ -200,6 +214,8 @@ void watch_primary(Machine& m) {
     s.named = {};
     s.failover.reset();
   }
+  const bool link_lost = m.engine.report.is_replica && !m.engine.report.link_up;
+  s.link_lost_at = link_lost ? std::optional(s.link_lost_at.value_or(m.now)) : std::nullopt;
   if (named && named->fenced) {
     if (s.fenced_at == Instant{}) s.fenced_at = m.now;
   } else if (!named || named->node == s.named) {
@@ -208,13 +224,8 @@ void watch_primary(Machine& m) {
   if (named && named->node != s.named) {
     const auto before = std::exchange(s.named, named->node);
     s.deposed.reset();
-    if (named->node == self && !before.is_nil()) {
-      const auto gone = s.gone_since.find(before);
-      const auto since = named->handed_over_by == before && s.fenced_at != Instant{} ? s.fenced_at
-                         : gone != s.gone_since.end()                                ? gone->second
-                                                                                     : m.now;
-      s.deposed = Deposed{before, address_of(m, before), why_deposed(m, before), since};
-    }
+    if (named->node == self && !before.is_nil())
+      s.deposed = Deposed{before, address_of(m, before), why_deposed(m, before), served_until(m, before)};
   }
   if (m.primary_here && s.deposed) {
     Event event;
@@ -224,7 +235,8 @@ void watch_primary(Machine& m) {
     event.count = 1;
     event.from = s.deposed->address;
     event.cause = s.deposed->cause;
-    event.took_ms = static_cast<std::uint64_t>(std::max<std::int64_t>((m.now - s.deposed->since).ms(), 0));
+    // A millisecond that has begun counts: with quick disks a failover takes less.
+    event.took_ms = static_cast<std::uint64_t>(std::max(m.now - s.deposed->since, Duration{}).ms()) + 1;
     s.failover = std::move(event);
     s.deposed.reset();
     m.unpublished = true;
