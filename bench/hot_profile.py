@@ -28,7 +28,8 @@ def profile(load: concurrent.futures.Executor, primaries: dict[str, Any], name: 
     def once(some: dict[str, Any]) -> dict[str, list[float]]:
         return hot_path.requests_ns(load, some, name, PIPELINE, 0)
 
-    # Without perf, which takes time itself; and in turns, since a machine's speed changes.
+    # Without perf, which takes time itself; and in turns, since a machine's speed changes. This also starts the load's process,
+    # which must not have the pipes of perf.
     unwatched = [once(primaries) for _ in range(7)]
     native_ns = min(one["native"][0] for one in unwatched)
     ns = {}
@@ -63,7 +64,6 @@ def main() -> None:
     with concurrent.futures.ProcessPoolExecutor(1) as load:
         for version in chosen.server:
             with hot_path.Primaries(version, hot_path.named([hot_path.MODULE.resolve()]), slotless=chosen.set) as primaries:
-                load.submit(int).result()  # its process must not have the pipes of perf
                 for name in chosen.only:
                     print(f"{version}: {name}", file=sys.stderr, flush=True)
                     rows.append({"server": version} | profile(load, primaries, name, chosen.seconds))

@@ -51,11 +51,11 @@ def measure(
         form(network, sizes)
         rounds = []
         for _ in range(count):
-            before = {server: len(server.log()) for server in network}
+            before = {server: server.log_path.stat().st_size for server in network}
             rounds.append(one_round(network, rng, tally, choose, machines, LIMIT_S))
             if not NATIVE and not machines and (rounds[-1][1] or LIMIT_S) > SLOW_S:
                 for server, length in before.items():
-                    print(f"---- {server}, {rounds[-1]}\n{server.log()[length:]}")
+                    print(f"---- {server}, {rounds[-1]}\n{server.log_path.read_bytes()[length:].decode(errors='replace')}")
     tally.end()
     each = [f"{told}: {wait and round(wait, 3)}" for told, wait in rounds]
     return summary(lost, sizes, [wait for _, wait in rounds]) | {"judged": tally.sums, "each": each}

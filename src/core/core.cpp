@@ -340,13 +340,13 @@ void Core::on_timer(Instant now) {
   advance(m);
 }
 
-void Core::on_turn(Instant now) {
+bool Core::on_turn(Instant now) {
   auto& m = *state_;
+  if (now + early < next_deadline()) return false;
   if (now + early >= m.next_second) m.next_second = std::min(m.next_second, now);
-  if (is_due_soon(now)) on_timer(now);
+  on_timer(now);
+  return true;
 }
-
-bool Core::is_due_soon(Instant now) const { return now + early >= next_deadline(); }
 
 Instant Core::next_deadline() const { return std::min(state_->wake, state_->next_second); }
 

@@ -147,8 +147,8 @@ class Core {
   void on_timer(Instant now);
   Instant next_deadline() const;
   // In the place of on_timer, for a host that is awake anyway: what is periodic may come a little early.
-  void on_turn(Instant now);
-  bool is_due_soon(Instant now) const;  // a turn now may save a wake-up, if the lease was renewed
+  // That saves a wake-up, also for a lease that was renewed. False: nothing is due soon.
+  bool on_turn(Instant now);
   void configure(Instant now, const Settings& settings);
   // A CLUSTER command; arguments[0] is the subcommand. Exactly one CommandReply with this ticket follows, at
   // once or later (MEET, ADDSLOTS, REPLICATE, FORGET, RESET wait for the provider when the caller can block).

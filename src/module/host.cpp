@@ -188,8 +188,7 @@ void Host::after_beat() {
   engine_.mark_aof();
   const bool idle = engine_.keys() == reported_.keys && now < core_.routing().lease_until;
   if (!idle || now >= next_beat_) return work(now);
-  if (!core_.is_due_soon(now)) return;
-  core_.on_turn(now);
+  if (!core_.on_turn(now)) return;
   pump();
   arm(now);
 }

@@ -23,9 +23,10 @@ SERVER = "the server"
 class Difference:
     """At which line of the sequence, where it was seen, and what was said there to which words."""
 
-    def __init__(self, number, where, words, native, module):
+    def __init__(self, number, where, words, native, module, grave=False):
         self.number, self.where, self.words = number, where, words
         self.native, self.module = native, module
+        self.grave = grave  # the module's server has ended
 
     @property
     def kind(self):
@@ -37,11 +38,6 @@ class Difference:
             return SERVER, self.native[:3], self.module[:3]
         signs = self.native[:1] + self.module[:1]
         return (*texts, "" if signs == "--" or ">" in signs else command_of(inner(self.words)))
-
-    @property
-    def grave(self):
-        """The module's server has ended."""
-        return self.where == SERVER and " ended: " in self.module
 
     def __str__(self):
         """What long replies have in common is left out."""
@@ -78,8 +74,9 @@ class Pair:
                 end.side.begin()
             native, module = (f"({end})" if end else "(goes on)" for end in ends)
             # What ends both servers at the same place is a fault of the server.
-            alike = native == module and " ended: " in native
-            return None if alike else Difference(self.at, SERVER, lines[self.at].words, native, module)
+            grave = bool(ends[1] and ends[1].dead)
+            alike = grave and native == module
+            return None if alike else Difference(self.at, SERVER, lines[self.at].words, native, module, grave)
 
     def compare(self, lines, verdict, patience):
         for name in LISTENERS:

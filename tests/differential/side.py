@@ -34,9 +34,9 @@ RESTORED = {  # what CONFIG SET of a sequence may have changed
 class Ended(Exception):
     """A server is no more, or might as well be."""
 
-    def __init__(self, side, why):
+    def __init__(self, side, why, dead=False):
         super().__init__(why)
-        self.side = side
+        self.side, self.dead = side, dead
 
 
 class Side:
@@ -84,7 +84,9 @@ class Side:
             if not self.cluster[node].alive():
                 break
         server = self.cluster[node]
-        raise Ended(self, f"n{node} does not answer" if server.alive() else f"n{node} ended: {last_words(server)}")
+        if server.alive():
+            raise Ended(self, f"n{node} does not answer")
+        raise Ended(self, f"n{node} ended: {last_words(server)}", dead=True)
 
     def ended(self):
         """What has become of a server, or None if all answer."""

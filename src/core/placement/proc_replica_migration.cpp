@@ -76,7 +76,7 @@ void note_orphans(Machine& m, const Picture& picture) {
 bool may_migrate(const Machine& m) {
   if (!m.settings.allow_replica_migration || !m.is_replica_role() || !m.table.cluster_ok) return false;
   const auto& primary = m.log.primaryship()->node;
-  return may_move(m) && m.engine.report.is_replica && m.is_peer(primary) && m.view.is_alive(primary);
+  return may_move(m) && m.engine.report.is_replica && !m.is_gone(primary);
 }
 
 std::size_t barrier(const Machine& m) {
