@@ -3,6 +3,7 @@ import dataclasses
 import pathlib
 import signal
 import sys
+import time
 import typing
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/cluster"))
@@ -11,6 +12,8 @@ from clusters import Cluster  # noqa: E402
 from expect import Skipped, wait_until  # noqa: E402
 from network import Network, run  # noqa: E402
 from resp import RespError, tag_of  # noqa: E402
+
+BOOT_S = 1.5  # the others ask for a machine's address once a second, and then deliver what they had kept for it
 
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 LIMITS = ("memory.limit_in_bytes", "memory.max")  # cgroup v1, v2
@@ -140,6 +143,7 @@ def lose_power(cluster, victims, slots):
     """Its cable is dead first: whatever ends on that machine, nobody hears of it."""
     for victim in victims:
         run("ip", "link", "set", cluster.places[victim].cable, "down")
+        victim.kill_keeper()
     kill(cluster, victims, slots)
 
 
@@ -169,6 +173,7 @@ def restore_power(cluster, victims):
     for victim in victims:
         victim.wait_exit()
         run("ip", "link", "set", cluster.places[victim].cable, "up")
+    time.sleep(BOOT_S)
     restart(cluster, victims)
 
 

@@ -5,7 +5,7 @@ one loss after another under writers. Prints JSON; progress goes to stderr.
 usage: bench/failover.py [--count 10] [--native [--node-timeouts 15000,5000,2000] [--native-count 3]] [--only-native]
                          [--server 8.0|8.1|9.1] [--replicas 1] [--heap-mb 0] [--patience-ms 50,5000] [--causes kill,...]
   --native       also measures native cluster mode on the same machine, in the same run, once for each node timeout (ms)
-  --adaptive-lease  with swim.adaptive-lease; a primary is lost when it has led for 12 s
+  --adaptive-lease  with swim.adaptive-lease; each loss comes 15 s after the one before was mended
   --heap-mb      so much more memory that a primary has when it is lost
   --patience-ms  a writer for each: how long it waits for an answer before it asks another node
   --causes       each a run of its own:
@@ -106,7 +106,7 @@ def lose(cluster, cause, shards, chosen, number):
     for victim, slots in zip(victims, shards):
         fill(victim, slots[0], chosen.heap_mb)
     if chosen.adaptive_lease and not cluster[0].native:
-        time.sleep(12)
+        time.sleep(15)  # votes return within seconds, and ten leases later the lease may shrink
         print(f"{number}: lease of {victims[0].fields('INFO', 'swim')['swim_lease_ms']} ms", file=sys.stderr)
     writers = [
         (ShardWriter(cluster, slots, f"w{number}-{slots[0]}-{patience}", patience), victim)
