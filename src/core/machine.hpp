@@ -51,6 +51,7 @@ struct EpochState {
 struct EngineState {
   EngineReport report;
   Instant reported_at{};
+  std::optional<Instant> link_lost_at;  // of a replica, to its primary
   bool known = false;
   std::uint64_t reports = 0;  // so many came
   ShardId first_shard;        // in this life; what was loaded is its data, unless the engine knows better

@@ -229,6 +229,8 @@ void on_report(Machine& m, const EngineReport& report) {
   e.reported_at = m.now;
   ++e.reports;
   e.known = true;
+  const bool link_lost = report.is_replica && !report.link_up;
+  e.link_lost_at = link_lost ? std::optional(e.link_lost_at.value_or(m.now)) : std::nullopt;
   // Who has just stepped down never had a link that it could have lost: the server does not count its time.
   const auto* followed = std::get_if<Follow>(&e.last_role);
   if (followed != nullptr && followed->has_all && !e.ran_on && report.is_replica && !report.link_up &&

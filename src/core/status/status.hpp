@@ -56,7 +56,6 @@ struct State {  // watch.cpp
   bool majority_loss_told = false;
   NodeId named;  // by the shard's log, as primary
   Instant fenced_at{};
-  std::optional<Instant> link_lost_at;   // of a replica, to its primary
   std::map<NodeId, Instant> gone_since;  // those that are FAIL
   std::map<NodeId, std::string>
       was_reached;  // those that tell nothing of themselves any more, at which address

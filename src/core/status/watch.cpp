@@ -58,7 +58,7 @@ std::string why_deposed(const Machine& m, const NodeId& node) {
 // Of a primary that has just become FAIL. A process that dies closes its link; one that stands still is only
 // not heard any more. Sooner than the shortest lease only its keeper can say that it is dead.
 Instant last_sign_of_life(const Machine& m, const contract::Member& member) {
-  if (const auto lost = m.status.link_lost_at) return std::max(*lost, member.heard_at);
+  if (const auto lost = m.engine.link_lost_at) return std::max(*lost, member.heard_at);
   const bool told = member.heard_at == Instant{} || m.now - member.heard_at < m.settings.lease_ttl / 4;
   return told ? m.now : member.heard_at;
 }
@@ -68,7 +68,7 @@ Instant served_until(const Machine& m, const NodeId& node) {
   const auto& s = m.status;
   if (m.log.primaryship()->handed_over_by == node && s.fenced_at != Instant{}) return s.fenced_at;
   if (const auto gone = s.gone_since.find(node); gone != s.gone_since.end()) return gone->second;
-  return m.restart.announced_by == node ? s.link_lost_at.value_or(m.now) : m.now;
+  return m.restart.announced_by == node ? m.engine.link_lost_at.value_or(m.now) : m.now;
 }
 
 std::uint16_t number_of(State& s, const ShardId& shard) {
@@ -214,8 +214,6 @@ void watch_primary(Machine& m) {
     s.named = {};
     s.failover.reset();
   }
-  const bool link_lost = m.engine.report.is_replica && !m.engine.report.link_up;
-  s.link_lost_at = link_lost ? std::optional(s.link_lost_at.value_or(m.now)) : std::nullopt;
   if (named && named->fenced) {
     if (s.fenced_at == Instant{}) s.fenced_at = m.now;
   } else if (!named || named->node == s.named) {

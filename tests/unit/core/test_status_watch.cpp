@@ -32,10 +32,11 @@ TEST_CASE("an outage begins when the primary's link ends, or else when it was la
   SECTION("the shortest adaptive lease ends") { CHECK(gone_since(m.settings.lease_ttl / 4) == 0); }
   SECTION("it dies without a keeper") {
     m.now = heard + milliseconds(200);
-    m.engine.report.link_up = false;
-    status::watch_primary(m);
+    auto unlinked = m.engine.report;
+    unlinked.link_up = false;
+    on_report(m, unlinked);
     m.now = heard + milliseconds(700);
-    status::watch_primary(m);
+    on_report(m, unlinked);
     CHECK(gone_since(m.settings.lease_ttl) == 200);
   }
 }
