@@ -147,6 +147,9 @@ struct MembershipChanged {  // the whole view, myself included, pushed at every 
   NodeId self;
   ShardId own_shard;
   std::vector<Member> members;
+  // Not in own_shard by `members`, which may be older than the shard's log: that lists them, and their lease is not
+  // known to be over (rule L13).
+  std::vector<NodeId> may_be_leased{};
 };
 
 struct Register {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutation.hpp"
 #include "base/overloaded.hpp"
 
 namespace vswim::core {
@@ -47,6 +48,7 @@ bool ClusterView::set_membership(const contract::MembershipChanged& membership) 
                                               return same_but_for_times(a.second, b.second);
                                             });
   members_ = std::move(next);
+  if (VSWIM_RULE(l13)) may_be_leased_ = membership.may_be_leased;
   by_shard_.clear();
   for (const auto& [id, member] : members_) by_shard_[member.shard].push_back(id);
   return !same;
@@ -133,6 +135,12 @@ const contract::Member* ClusterView::member(const NodeId& id) const {
 bool ClusterView::is_alive(const NodeId& id) const {
   const auto* found = member(id);
   return found != nullptr && found->health != contract::Health::fail;
+}
+
+bool ClusterView::has_left(const NodeId& id) const {
+  const auto* found = member(id);
+  if (found != nullptr && found->shard == own_shard_) return false;
+  return std::ranges::find(may_be_leased_, id) == may_be_leased_.end();
 }
 
 const std::vector<NodeId>& ClusterView::members_of(const ShardId& shard) const {

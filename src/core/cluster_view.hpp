@@ -54,7 +54,10 @@ class ClusterView {
   const ShardId& own_shard() const { return own_shard_; }
   const std::map<NodeId, contract::Member>& members() const { return members_; }
   const contract::Member* member(const NodeId& id) const;
-  bool is_alive(const NodeId& id) const;                              // known, and not FAIL
+  bool is_alive(const NodeId& id) const;  // known, and not FAIL
+  bool has_left(const NodeId& id) const;  // the own shard, and holds no lease of it
+  // Members of the own shard that only its log tells of.
+  const std::vector<NodeId>& may_be_leased() const { return may_be_leased_; }
   const std::vector<NodeId>& members_of(const ShardId& shard) const;  // ascending ids
   const std::map<ShardId, std::vector<NodeId>>& shards() const { return by_shard_; }
   const NodeInfo* info(const NodeId& id) const;
@@ -81,6 +84,7 @@ class ClusterView {
   std::optional<NodeId> own_primary_;
   std::map<NodeId, contract::Member> members_;
   std::map<ShardId, std::vector<NodeId>> by_shard_;
+  std::vector<NodeId> may_be_leased_;
   std::map<NodeId, NodeInfo> infos_;
   std::map<ShardId, ShardMeta> metas_;
   std::map<NodeId, OffsetRegister> offsets_;

@@ -77,7 +77,6 @@ void Provider::State::on_drop_answer(Instant now, std::uint64_t request, contrac
     return;
   }
   swim->forget(now, done.victim);
-  peer_leases.erase(done.victim);
   view_dirty = members_dirty = true;
   complete(done.ticket, contract::Outcome::ok);
 }

@@ -83,6 +83,7 @@ void Provider::State::pump(Instant now) {
     last_view_at = now;
     next_view = Instant::never();
     const auto views = swim->members();
+    save_own_shard(now);
     publish_view(now, views);
     refresh_policies(now, views);
     choose_bystanders(views);

@@ -185,7 +185,8 @@ struct Provider::State {
   bool members_dirty = false;
   bool gossip_dirty = false;
   Instant members_saved{};
-  bool file_names_others = false;  // of the cluster: a restart finds them
+  bool file_names_others = false;       // of the cluster: a restart finds them
+  std::vector<NodeId> own_shard_saved;  // its members, as the file has them
   Instant gossip_saved{};
 
   // operations under way
@@ -256,6 +257,7 @@ struct Provider::State {
   void rewrite_file();
   void compact_if_large();
   void save_hints(Instant now, bool at_once);
+  void save_own_shard(Instant now);
   void on_durable(Instant now, std::uint64_t sequence);
 
   // ---- inbound.cpp
@@ -323,6 +325,8 @@ struct Provider::State {
   void enter_shard(Instant now, const ShardId& shard);
 
   // ---- view.cpp
+  const PeerLeaseState* ended_lease(Instant now, const NodeId& node) const;
+  std::vector<NodeId> members_by_log_only() const;
   void publish_view(Instant now, const std::vector<swim::MemberView>& views);
   std::vector<NodeId> silent_voters(Instant now) const;
   bool log_outlives_leader(const std::vector<NodeId>& silent) const;

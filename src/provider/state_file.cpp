@@ -58,6 +58,7 @@ void Provider::State::rewrite_file() {
   std::string bytes = wire::file_preamble();
   bytes += wire::encode_record(record);
   if (swim) bytes += wire::encode_record(wire::KnownMembersRecord{swim->snapshot()});
+  if (swim) own_shard_saved = swim->in_shard(record.membership.shard);
   if (global) bytes += wire::encode_record(wire::GossipHintRecord{global->snapshot()});
   for (const auto& [shard, seat] : seats) bytes += seat_bytes(shard, seat.seat().uuid, seat.whole_state());
   file_bytes = file_base_bytes = bytes.size();
@@ -82,6 +83,14 @@ void Provider::State::save_hints(Instant now, bool at_once) {
     gossip_saved = now;
     append(wire::GossipHintRecord{global->snapshot()});
   }
+}
+
+// A member of the own shard is on the disk before any entry that Core writes about it.
+void Provider::State::save_own_shard(Instant now) {
+  auto members = swim->in_shard(record.membership.shard);
+  if (members == own_shard_saved) return;
+  own_shard_saved = std::move(members);
+  save_hints(now, true);
 }
 
 void Provider::State::on_durable(Instant now, std::uint64_t sequence) {

@@ -42,6 +42,27 @@ bool Provider::State::is_silent(Instant now, const swim::MemberView& view) const
   return view.heard_at + lease / 2 <= now;
 }
 
+// Null also after long without a word: whoever would say it has not been heard, and the peer may be leased again.
+const PeerLeaseState* Provider::State::ended_lease(Instant now, const NodeId& node) const {
+  const auto lease = peer_leases.find(node);
+  if (lease == peer_leases.end() || !lease->second.ended) return nullptr;
+  const auto horizon = std::max(evidence_horizon, settings.shard_log.lease_ttl * 3);
+  return lease->second.asserted + horizon > now ? &lease->second : nullptr;
+}
+
+// Members by this shard's log, and none by SWIM: they have left without its word, or came while this node was away.
+std::vector<NodeId> Provider::State::members_by_log_only() const {
+  std::vector<NodeId> nodes;
+  const auto* seat = own_seat();
+  if (seat == nullptr) return nodes;
+  for (const auto& voter : seat->configuration().voters) {
+    if (voter.role == shard_log::Role::witness) continue;
+    const auto view = swim->find(voter.node);
+    if (!view || view->record.shard != record.membership.shard) nodes.push_back(voter.node);
+  }
+  return nodes;
+}
+
 // Inside a shard leases alone say FAIL (rule L10), SWIM says PFAIL; across shards SWIM and evidence say both.
 // A lease that ended while its holder still talks is a node that starts or stalls: FAIL only after 2 T, or a
 // restart of everything would be a storm of failovers.
@@ -49,15 +70,10 @@ contract::Health Provider::State::health_of(Instant now, const swim::MemberView&
   if (view.record.id == record.node) return contract::Health::ok;
   const auto status = view.record.status;
   if (view.record.shard == record.membership.shard) {
-    const auto lease = peer_leases.find(view.record.id);
-    const auto ttl = settings.shard_log.lease_ttl;
-    // Nobody's word for so long: whoever would say it has not been heard, and the peer may be leased again.
-    const bool withdrawn =
-        lease != peer_leases.end() && lease->second.asserted + std::max(evidence_horizon, ttl * 3) <= now;
-    if (lease != peer_leases.end() && lease->second.ended && !withdrawn) {
-      const bool still_proven = lease->second.asserted + evidence_interval * 3 > now;
+    if (const auto* lease = ended_lease(now, view.record.id)) {
+      const bool still_proven = lease->asserted + evidence_interval * 3 > now;
       if (status == swim::Status::left || has_died(view.record) || is_silent(now, view) ||
-          (still_proven && lease->second.since + ttl * 2 <= now)) {
+          (still_proven && lease->since + settings.shard_log.lease_ttl * 2 <= now)) {
         return contract::Health::fail;
       }
     }
@@ -83,11 +99,15 @@ void Provider::State::publish_view(Instant now, const std::vector<swim::MemberVi
   }
   std::uint64_t digest = 0;
   for (const auto& member : members) digest = digest_of(member, digest);
+  auto may_be_leased = members_by_log_only();
+  std::erase_if(may_be_leased, [&](const NodeId& node) { return ended_lease(now, node) != nullptr; });
+  for (const auto& node : may_be_leased) digest = hash64(node.hex(), digest);
   // Proofs of life alone are no change worth a callback more often than once in five seconds.
   if (digest == shown_digest && now - shown_at < proofs_interval) return;
   shown_digest = digest;
   shown_at = now;
-  emit(contract::MembershipChanged{record.node, record.membership.shard, std::move(members)});
+  emit(contract::MembershipChanged{record.node, record.membership.shard, std::move(members),
+                                   std::move(may_be_leased)});
 }
 
 void Provider::State::on_peer_lease(Instant now, const NodeId& node, bool ended) {
@@ -131,11 +151,13 @@ void Provider::State::repeat_evidence(Instant now) {
   const auto* seat = own_seat();
   // A leader whose own deadline has passed proves nothing any more: another may grant by now (rule L10).
   if (seat == nullptr || !seat->leads() || seat->leader_deadline() <= now) return;
+  const auto by_log_only = members_by_log_only();
   for (auto& [node, lease] : peer_leases) {
     const auto view = swim->find(node);
     const bool news = lease.ended || lease.since + evidence_horizon * 2 > now;
-    if (!news || lease.asserted + evidence_interval > now || !view) continue;
-    if (view->record.shard != record.membership.shard) continue;
+    if (!news || lease.asserted + evidence_interval > now) continue;
+    const bool by_swim = view && view->record.shard == record.membership.shard;
+    if (!by_swim && std::ranges::find(by_log_only, node) == by_log_only.end()) continue;
     lease.asserted = now;
     tell_evidence(node, lease.ended);
   }

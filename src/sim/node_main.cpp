@@ -206,13 +206,17 @@ void Node::tell_proposal(const contract::Operation& operation) {
   const auto known = shard_registers_.find("primaryship");
   const auto text = known == shard_registers_.end() ? std::string() : known->second.value.value_or("");
   const auto colon = text.find(':');
-  const auto holder = colon == std::string::npos ? std::nullopt : NodeId::parse(text.substr(0, colon));
-  const bool well = std::any_of(
-      membership_.members.begin(), membership_.members.end(), [&](const contract::Member& member) {
-        return member.id == holder && member.shard == seen_.shard && member.health != contract::Health::fail;
-      });
-  const bool planned = holder && *holder != id_ && well;
+  const auto holder = NodeId::parse(text.substr(0, colon));
+  const auto peer = std::ranges::find_if(membership_.members, [&](const contract::Member& member) {
+    return member.id == holder && member.shard == seen_.shard;
+  });
+  const bool gone = peer == membership_.members.end();
+  const bool well = !gone && peer->health != contract::Health::fail;
+  const bool planned = colon != std::string::npos && holder && *holder != id_ && well;
   around_.oracle->on_primary_proposed(config_.index, seen_.shard, planned ? &*holder : nullptr);
+  if (holder && gone)
+    around_.oracle->on_held_for_gone(around_.scheduler->now(), config_.index, *holder,
+                                     known->second.revision.minor);
 }
 
 void Node::apply(const core::EngineAction& action) {

@@ -28,6 +28,7 @@
 #include "sim/checkers/seat_files.hpp"
 #include "sim/checkers/silence.hpp"
 #include "sim/checkers/slot_overlap.hpp"
+#include "sim/checkers/steady_primaries.hpp"
 #include "sim/checkers/sync_sources.hpp"
 #include "sim/checkers/voter_memory.hpp"
 #include "sim/checkers/witnesses.hpp"
@@ -66,6 +67,7 @@ struct Oracle::Checkers {
   MovedSlots moved_slots{violations};
   PlannedHandovers planned_handovers{violations};
   ConfirmedWrites confirmed_writes{violations};
+  SteadyPrimaries steady_primaries{violations};
 };
 
 Oracle::Oracle() : checkers_(std::make_unique<Checkers>(violations)) {
@@ -290,6 +292,7 @@ void Oracle::on_core(WorldTime now, const CoreSeen& core, const core::RoutingTab
   if (primary.id == core.id) return;
   if (!primary.id.is_nil()) ++coverage.failovers;
   primary = {core.id, now};
+  checkers_->steady_primaries.on_serving(now, core);
 }
 
 bool Oracle::was_away(NodeIndex node, const ShardId& shard) const {
@@ -362,6 +365,7 @@ void Oracle::on_slow_write_over(WorldTime now, NodeIndex node, bool answered) {
 
 void Oracle::on_failover_asked(NodeIndex node, bool forced) {
   checkers_->planned_handovers.on_failover_asked(node, forced);
+  checkers_->steady_primaries.on_failover_asked(node, forced);
   if (forced) checkers_->confirmed_writes.on_forced(node);
 }
 
@@ -376,6 +380,12 @@ void Oracle::on_emptied(NodeIndex node) {
 
 void Oracle::on_primary_proposed(NodeIndex node, const ShardId& shard, const NodeId* over_the_fence_of) {
   checkers_->planned_handovers.on_proposed(node, shard, over_the_fence_of);
+}
+
+void Oracle::on_held_for_gone(WorldTime now, NodeIndex node, const NodeId& primary, std::uint64_t named_at) {
+  if (named_at < checkers_->primaryships.newest(cores_[node].shard)) return;  // the log refuses that
+  if (!configurations_[cores_[node].shard].members.contains(primary)) return;
+  checkers_->steady_primaries.on_held_for_gone(now, cores_[node], primary, cores_);
 }
 
 void Oracle::on_promoted(WorldTime now, const CoreSeen& core, const core::RoutingTable& routing,

@@ -82,6 +82,8 @@ class Oracle {
   void on_taken(NodeIndex node, core::Slot slot);  // by ADDSLOTS
   void on_emptied(NodeIndex node);
   void on_primary_proposed(NodeIndex node, const ShardId& shard, const NodeId* over_the_fence_of);
+  // It proposes itself in the place of one that it holds for no member of its shard.
+  void on_held_for_gone(WorldTime now, NodeIndex node, const NodeId& primary, std::uint64_t named_at);
   // `in_sync`: the nodes that have what was confirmed, by the shard's log.
   void on_promoted(WorldTime now, const CoreSeen& core, const core::RoutingTable& routing,
                    const DataSet& data, const core::InSyncList& in_sync);

@@ -32,7 +32,7 @@ struct FailoverState {
   std::optional<NodeId> deposed;  // the primary that is being replaced, for the notes
   Instant lost_since = Instant::never();
   contract::Revision named;  // of the primaryship last looked at, and
-  Instant old_news_until{};  // how long a FAIL that is older than it says nothing about whom it names
+  Instant old_news_until{};  // how long older news says nothing about whom it names
   std::string barred_note;   // said once per reason
   std::optional<std::uint32_t> advised_rank;
 };

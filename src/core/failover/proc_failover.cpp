@@ -21,18 +21,21 @@ constexpr std::uint32_t turns_max = 8;  // then it stands although somebody bett
 constexpr Duration retry_after = milliseconds(200);
 constexpr std::uint32_t rank_never = 1'000;  // advice of a replica that must not stand
 
-// Whom the log newly names was alive to propose that, whatever was proven of it before: its lease is on its
-// way.
+bool is_lost(const Machine& m, const NodeId& node) {
+  return m.is_peer(node) ? !m.view.is_alive(node) : m.view.has_left(node);
+}
+
+// Whom the log newly names was a living member to propose that, whatever was known of it before: its lease is
+// on its way.
 void weigh_old_news(Machine& m) {
   auto& f = m.failover;
   const auto& named = m.log.primaryship();
-  const auto* member = named ? m.view.member(named->node) : nullptr;
-  const bool failed = member != nullptr && member->health == contract::Health::fail;
-  if (!failed) f.old_news_until = Instant::long_ago();
+  const bool lost = named && is_lost(m, named->node);
+  if (!lost) f.old_news_until = Instant::long_ago();
   if (!named || named->revision == f.named) return;
   f.named = named->revision;
   on_named_anew(m);
-  if (failed) f.old_news_until = m.now + m.settings.lease_ttl * 2;
+  if (lost) f.old_news_until = m.now + m.settings.lease_ttl * 2;
 }
 
 // The primary that has to be replaced, if this node is one of those that could.
@@ -40,12 +43,8 @@ std::optional<NodeId> lost_primary(const Machine& m) {
   const auto& named = m.log.primaryship();
   if (!named || named->node == m.view.self() || m.view.member(m.view.self()) == nullptr) return std::nullopt;
   if (m.restart.announced_by == named->node && m.now < m.restart.announced_until) return named->node;
-  if (follows_elsewhere(m)) return std::nullopt;
-  const bool gone = !m.is_peer(named->node);
-  const bool failed = !gone && m.view.member(named->node)->health == contract::Health::fail &&
-                      m.now >= m.failover.old_news_until;
-  if (gone || failed) return named->node;
-  return std::nullopt;
+  if (follows_elsewhere(m) || m.now < m.failover.old_news_until) return std::nullopt;
+  return is_lost(m, named->node) ? std::optional(named->node) : std::nullopt;
 }
 
 void enter(Machine& m, Phase phase, std::optional<Duration> time = {}) {
@@ -130,12 +129,11 @@ void begin(Machine& m, const NodeId& lost) {
   if (m.failover.deposed != lost) {
     m.failover.turns = 0;
     m.failover.deposed = lost;
-    const auto* member = m.view.member(lost);
     const bool restarted = m.restart.announced_by == lost;
     m.note(NoteLevel::notice, "failover: primary " + m.name_of(lost) +
-                                  (restarted           ? " restarted"
-                                   : member == nullptr ? " was removed"
-                                                       : " detected as failed"));
+                                  (restarted         ? " restarted"
+                                   : m.is_peer(lost) ? " detected as failed"
+                                                     : " was removed"));
   }
   exchange(m);
 }

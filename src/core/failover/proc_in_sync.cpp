@@ -39,8 +39,7 @@ std::set<NodeId> counted(const Machine& m) { return is_paused(m) ? std::set<Node
 // This shard's. Whoever was forgotten may, and a user who knows better says FORCE; not who lives in another shard by now, or
 // a server whose place another one has taken: its disk is lost.
 bool may_have_data(const Machine& m, const NodeId& node) {
-  const auto* member = m.view.member(node);
-  return (member == nullptr || member->shard == m.view.own_shard()) && !m.kept.replaced.contains(node);
+  return (m.view.member(node) == nullptr || !m.view.has_left(node)) && !m.kept.replaced.contains(node);
 }
 
 std::uint64_t has(const InSyncState& s, const NodeId& node) {

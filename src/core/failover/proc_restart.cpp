@@ -70,17 +70,12 @@ void ask(Machine& m, const std::vector<NodeId>& peers) {
 
 // With nothing to serve there is no hurry: whoever is held for dead now may have what this node lost.
 std::vector<NodeId> whom_to_ask(const Machine& m) {
-  const auto keepers = awaited(m);
-  if (!lost_all(m)) {
-    auto reachable = m.reachable_peers();
-    for (const auto& node : keepers) {
-      if (std::ranges::find(reachable, node) == reachable.end()) reachable.push_back(node);
-    }
-    return reachable;
-  }
-  auto peers = m.view.members_of(m.view.own_shard());
-  std::erase(peers, m.view.self());
-  return peers;
+  const auto peers = lost_all(m) ? m.view.members_of(m.view.own_shard()) : m.reachable_peers();
+  auto nodes = awaited(m);
+  nodes.insert(peers.begin(), peers.end());
+  nodes.insert(m.view.may_be_leased().begin(), m.view.may_be_leased().end());
+  nodes.erase(m.view.self());
+  return {nodes.begin(), nodes.end()};
 }
 
 RestartView view_of(const Machine& m, const std::vector<NodeId>& peers) {

@@ -60,7 +60,8 @@ void leave_empty_shard(Machine& m) {
 
 bool follows_elsewhere(const Machine& m) {
   const auto& named = m.log.primaryship();
-  if (!named || named->node == m.view.self() || m.is_peer(named->node) || m.own_move.home) return false;
+  if (!named || named->node == m.view.self() || !m.view.has_left(named->node) || m.own_move.home)
+    return false;
   const auto* primary = m.view.member(named->node);
   return primary != nullptr && m.engine.report.keys == 0 && shard_is_empty(m) && !m.left_behind &&
          may_follow_to(m, primary->shard);

@@ -49,6 +49,8 @@ constexpr Invariant invariants[] = {
     {"I24", "a cluster that forms itself deals its slots out once", "one_dealer, self_forming.cpp"},
     {"I25", "who serves a slot has every write of it that was confirmed, while one who had it runs on",
      "confirmed_writes"},
+    {"I26", "a primary whose lease has had no gap since it serves is not replaced as one that has left",
+     "steady_primaries"},
     {"history", "answers, order and reads agree with the committed log, in real time", "history"},
     {"answers", "every proposal is answered once", "answers"},
     {"disk", "what a node writes can be read", "seat_files"},

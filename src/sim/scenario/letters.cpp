@@ -46,6 +46,10 @@ Kind named(const Names& names, const std::string& name) {
   };
 }
 
+bool has_letters(const wire::Packet& packet) {
+  return !packet.small_log.empty() || !packet.shard_log.empty() || packet.control;
+}
+
 // One packet may carry several letters: a rule takes those it means, and the rest goes on.
 struct Split {
   wire::Packet meant, rest;
@@ -73,8 +77,9 @@ Split split(const LetterRule& rule, const wire::Packet& packet) {
     parts.meant.control = packet.control;
     parts.rest.control.reset();
   }
-  parts.any = !parts.meant.small_log.empty() || !parts.meant.shard_log.empty() || parts.meant.control;
-  parts.left = !parts.rest.small_log.empty() || !parts.rest.shard_log.empty() || parts.rest.control;
+  if (packet.swim && takes(ShardId{}, *packet.swim)) parts.meant.swim = std::exchange(parts.rest.swim, {});
+  parts.any = has_letters(parts.meant) || parts.meant.swim;
+  parts.left = has_letters(parts.rest);
   if (packet.control && std::holds_alternative<wire::Died>(*packet.control))  // it marks a stand-in's letters
     parts.meant.control = parts.rest.control = packet.control;
   return parts;
@@ -85,12 +90,14 @@ Kind kind_of(const std::string& name) {
   if (name == "Heartbeat") return append_that(is_empty);
   if (name == "Entries") return append_that([](const Append& append) { return !is_empty(append); });
   if (name == "Seal") return append_that(has_seal);
+  if (name == "Swim")
+    return [](const Letter& letter) { return std::holds_alternative<wire::SwimPart>(letter); };
   auto message = named<Message>(message_names, name);
   return message ? message : named<Control>(control_names, name);
 }
 
 std::string kinds() {
-  std::string all = "Heartbeat Entries Seal";
+  std::string all = "Heartbeat Entries Seal Swim";
   for (const auto name : message_names) all.append(" ").append(name);
   for (const auto name : control_names) all.append(" ").append(name);
   return all;

@@ -13,14 +13,15 @@
 
 #include "shard_log/messages.hpp"
 #include "sim/cluster.hpp"
-#include "wire/control.hpp"
+#include "wire/packet.hpp"
 
 namespace vswim::sim::scenario {
 
-using Letter = std::variant<shard_log::Message, wire::Control>;
+using Letter = std::variant<shard_log::Message, wire::Control, wire::SwimPart>;
 
 // Kinds are the names of shard_log::Message's and wire::Control's alternatives, and finer ones of an Append:
-// Heartbeat (nothing in it), Entries, Seal (entries with one). Empty for an unknown name.
+// Heartbeat (nothing in it), Entries, Seal (entries with one). Swim is every probe, answer and rumour.
+// Empty for an unknown name.
 using Kind = std::function<bool(const Letter&)>;
 Kind kind_of(const std::string& name);
 std::string kinds();  // all names

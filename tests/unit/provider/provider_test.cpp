@@ -364,6 +364,23 @@ TEST_CASE("FORGET removes a node everywhere, a restart does not bring it back, a
   REQUIRE(world.run_until(seconds(5), [&] { return world.nodes[1].view.members.size() == 3; }));
 }
 
+TEST_CASE("a node that dies as soon as it has shown a new member of its shard starts with that member") {
+  World world;
+  for (int n = 1; n <= 2; ++n) world.add(n);
+  REQUIRE(world.meet(2, 1).outcome == Outcome::ok);
+  world.run_for(seconds(5));
+  const auto shard = world.nodes[1].provider->shard_id();
+  const auto members = [&] {
+    return std::ranges::count(world.nodes[1].view.members, shard, &contract::Member::shard);
+  };
+  world.submit(2, contract::JoinShard{{}, shard});
+  REQUIRE(world.run_until(seconds(5), [&] { return members() == 2; }));
+  world.crash(1);
+  world.nodes[1].view = {};
+  world.start(1);
+  CHECK(members() == 2);
+}
+
 TEST_CASE("a node whose RESET was cut short by a crash does not look for the members of its old cluster") {
   World world;
   for (int n = 1; n <= 3; ++n) world.add(n);

@@ -15,6 +15,7 @@
 #include "sim/checkers/planned_handovers.hpp"
 #include "sim/checkers/restarted_primaries.hpp"
 #include "sim/checkers/slot_overlap.hpp"
+#include "sim/checkers/steady_primaries.hpp"
 #include "sim/checkers/sync_sources.hpp"
 
 using namespace vswim;
@@ -396,6 +397,22 @@ TEST_CASE("I24 goes red when a second shard deals out the slots") {
   CHECK(violations.empty());
   checker.on_register(now, 1, ids.other_shard, reg("formation", "dealt 3", 2));
   CHECK(red(violations, "I24"));
+}
+
+TEST_CASE("I26 goes red when a primary that never lost its lease is held for gone") {
+  const Ids ids;
+  Violations violations;
+  SteadyPrimaries checker(violations);
+  CoresSeen cores{serving(0, ids.a, ids.shard, 1), serving(1, ids.b, ids.shard, 1)};
+  cores[0].leased_since = now;
+  checker.on_serving(now, cores[0]);
+  bool is_red = false;
+  SECTION("good: its lease had a gap") { cores[0].leased_since = now + milliseconds(1); }
+  SECTION("good: it is dead") { cores[0].alive = false; }
+  SECTION("good: a user forces it") { checker.on_failover_asked(1, true); }
+  SECTION("bad") { is_red = true; }
+  checker.on_held_for_gone(now + milliseconds(2), cores[1], ids.a, cores);
+  CHECK((is_red ? red(violations, "I26") : violations.empty()));
 }
 
 TEST_CASE("I25 goes red when a new primary lacks what was confirmed and lives on") {
