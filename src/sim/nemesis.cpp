@@ -443,8 +443,10 @@ void Nemesis::change_machines() {
   if (grows && rng_.chance(250'000)) return operator_->add_machine();
   if (spare.empty()) return;
   const auto index = spare[rng_.below(spare.size())];
-  if (!cluster_->serves(index) && rng_.chance(600'000)) return operator_->take_out(index);
-  if (log_survives_without(index)) lose_machine(index);
+  const bool resets = !cluster_->serves(index) && rng_.chance(600'000);
+  if (!log_survives_without(index))
+    return;  // a RESET that its shard does not answer takes the vote along, too
+  resets ? operator_->take_out(index) : lose_machine(index);
 }
 
 // For good, with all it remembers; only while its shard has the data elsewhere and no other loss waits to be
