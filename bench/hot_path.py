@@ -31,12 +31,13 @@ import statistics
 import sys
 import time
 
+import builds
 import lockstep
 from failover import machine
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/cluster"))
 
-from expect import MODULE, SERVERS, wait_until  # noqa: E402
+from expect import SERVERS, wait_until  # noqa: E402
 from processes import new_folder  # noqa: E402
 from resp import SLOTS, encode  # noqa: E402
 from servers import Server, servers_of_this_test  # noqa: E402
@@ -88,13 +89,6 @@ def commands(text):
     return names
 
 
-def module(text):
-    path = pathlib.Path(text).resolve()
-    if not path.is_file():
-        raise argparse.ArgumentTypeError(f"no file {text!r}")
-    return path
-
-
 def positive(text):
     if not text.isdecimal() or int(text) < 1:
         raise argparse.ArgumentTypeError(f"{text!r} is not a whole number from 1 on")
@@ -103,7 +97,7 @@ def positive(text):
 
 options = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 options.add_argument("--server", type=servers, default="8.0,9.1")
-options.add_argument("--module", type=module, action="append")
+options.add_argument("--module", action="append")
 options.add_argument("--rounds", type=positive, default=5)
 options.add_argument("--only", type=commands, default=",".join(REQUESTS))
 options.add_argument("--set", action="store_true")
@@ -111,17 +105,6 @@ options.add_argument("--io-threads", type=positive, default=1)
 options.add_argument("--slow", type=positive, default=0)
 options.add_argument("--waiting", type=positive)
 options.add_argument("--json", type=argparse.FileType("w"))
-
-
-def named(modules):
-    """{"native": None, name: file}"""
-    names = {"native": None}
-    for path in modules:
-        name = path.parent.name if len(modules) > 1 else "module"
-        if name in names:
-            options.error(f"--module: two builds in folders named {name!r}")
-        names[name] = path
-    return names
 
 
 class Primaries:
@@ -242,9 +225,7 @@ def show_waiting(rows, kinds):
 
 def main():
     chosen = options.parse_args()
-    if not chosen.module and not MODULE.is_file():
-        options.error(f"--module: no file {str(MODULE)!r}")
-    kinds = named(chosen.module or [MODULE.resolve()])
+    kinds = builds.named(chosen.module, options)
     if chosen.waiting and chosen.waiting + 200 > resource.getrlimit(resource.RLIMIT_NOFILE)[1]:
         options.error(f"--waiting: {chosen.waiting} connections are more than this process may have (ulimit -Hn)")
     load, rows = os.getloadavg()[0], []

@@ -15,12 +15,12 @@ import sys
 import time
 from typing import Any
 
+import builds
 import hot_path
 import samples
 from failover import machine
 
 PIPELINE = 16
-OWNERS = "server", "libraries", "kernel", "module"
 FUNCTIONS_SHOWN = 12
 
 
@@ -42,10 +42,7 @@ def profile(load: concurrent.futures.Executor, primaries: dict[str, Any], name: 
         ns[kind] = {where: share * whole for where, share in shares.items()}
     more = {where: ns["module"].get(where, 0) - ns["native"].get(where, 0) for where in ns["module"] | ns["native"]}
     most = sorted(more, key=lambda where: -abs(more[where]))[:FUNCTIONS_SHOWN]
-    by_owner = {
-        kind: {owner: round(sum(one for (whose, _), one in spent.items() if whose == owner)) for owner in OWNERS}
-        for kind, spent in ns.items()
-    }
+    by_owner = {kind: {owner: round(one) for owner, one in samples.by_owner(spent, 1).items()} for kind, spent in ns.items()}
     return {"command": name} | by_owner | {"more": {": ".join(where): round(more[where]) for where in most}}
 
 
@@ -58,12 +55,10 @@ def main() -> None:
     chosen = options.parse_args()
     if not shutil.which("perf"):
         options.error("perf is not installed: it is in Debian's package linux-perf")
-    if not hot_path.MODULE.is_file():
-        options.error(f"the module is not built: no file {str(hot_path.MODULE)!r}")
-    rows = []
+    kinds, rows = builds.named(None, options), []
     with concurrent.futures.ProcessPoolExecutor(1) as load:
         for version in chosen.server:
-            with hot_path.Primaries(version, hot_path.named([hot_path.MODULE.resolve()]), slotless=chosen.set) as primaries:
+            with hot_path.Primaries(version, kinds, slotless=chosen.set) as primaries:
                 for name in chosen.only:
                     print(f"{version}: {name}", file=sys.stderr, flush=True)
                     rows.append({"server": version} | profile(load, primaries, name, chosen.seconds))

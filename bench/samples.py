@@ -1,13 +1,14 @@
-"""Where a thread spends its time, by the samples of perf (Debian's package linux-perf)."""
+"""Where threads spend their time, by the samples of perf (Debian's package linux-perf)."""
 import collections
 import contextlib
 import pathlib
 import signal
 import subprocess
 import tempfile
-from typing import Iterator
+from typing import ContextManager, Iterator
 
 Shares = dict[tuple[str, str], float]  # of (whose code, function); their sum is 1
+OWNERS = "server", "libraries", "kernel", "module"
 
 
 def owner(library: str) -> str:
@@ -24,16 +25,29 @@ def read(path: pathlib.Path) -> Shares:
     for line in text.splitlines():
         function, library = line.split(None, 1)[1].rsplit(" (", 1)
         found[owner(pathlib.Path(library[:-1]).name), function] += 1
-    return {where: count / found.total() for where, count in found.items()}
+    total = found.total()
+    return {where: count / total for where, count in found.items()}
+
+
+def by_owner(shares: Shares, whole: float) -> dict[str, float]:
+    return {one: whole * sum(share for (whose, _), share in shares.items() if whose == one) for one in OWNERS}
+
+
+def of_thread(thread: int) -> ContextManager[Shares]:
+    return recorded(["-t", str(thread)])
+
+
+def of_processes(processes: list[int]) -> ContextManager[Shares]:
+    return recorded(["-p", ",".join(map(str, processes))])
 
 
 @contextlib.contextmanager
-def of_thread(thread: int) -> Iterator[Shares]:
+def recorded(whom: list[str]) -> Iterator[Shares]:
     """The result is filled when the block ends."""
     shares: Shares = {}
     with tempfile.TemporaryDirectory() as folder:
         path = pathlib.Path(folder) / "samples"
-        command = ["perf", "record", "-q", "-N", "-e", "cpu-clock", "-F", "10000", "-t", str(thread), "-o", str(path)]
+        command = ["perf", "record", "-q", "-N", "-e", "cpu-clock", "-F", "10000", *whom, "-o", str(path)]
         # It obeys when it has begun.
         with subprocess.Popen([*command, "--control", "fd:0,1"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as perf:
             assert perf.stdin and perf.stdout

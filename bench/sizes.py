@@ -43,10 +43,10 @@ MIGRATION_OVER = ("success", "failed", "cancelled")
 class Primaries:
     """Two of one kind; they end with the block."""
 
-    def __init__(self, version, native):
+    def __init__(self, version, native, module=None):
         self.cluster = Cluster(2, config=CONFIG, version=version)
         for server in self.cluster:
-            server.native = native
+            server.native, server.module = native, module or server.module
         self.native = native
 
     def __enter__(self):
@@ -79,6 +79,14 @@ class Primaries:
         wait_until(lambda: state()["state"] in MIGRATION_OVER, "the migration ends", LIMIT_S, every_s=0.002)
         if state()["state"] != "success":
             raise AssertionError(f"slots {first}-{last} did not move: {state()}")
+
+    def reshard(self, slots):
+        """The source's lowest ones."""
+        done = self.source.cli(
+            "--cluster", "reshard", f"{self.source.host}:{self.source.port}", "--cluster-from", self.source.id(),
+            "--cluster-to", self.target.id(), "--cluster-slots", slots, "--cluster-yes", limit_s=LIMIT_S,
+        )  # fmt: skip
+        assert done.returncode == 0, done.stdout[-500:]
 
     def others(self):
         """Starts a process that writes to both all the time; a call ends it and tells its longest wait in seconds."""
@@ -183,11 +191,7 @@ def reshard(pair, count):
     for slot in range(count):
         pair.write(slot, 10)
     yield
-    done = pair.source.cli(
-        "--cluster", "reshard", f"{pair.source.host}:{pair.source.port}", "--cluster-from", pair.source.id(),
-        "--cluster-to", pair.target.id(), "--cluster-slots", count, "--cluster-yes", limit_s=LIMIT_S,
-    )  # fmt: skip
-    assert done.returncode == 0, done.stdout[-500:]
+    pair.reshard(count)
 
 
 def redirect_waiting(pair, count):
