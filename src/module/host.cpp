@@ -253,7 +253,7 @@ void Host::feed_core(Instant now) {
 
 void Host::report_engine(Instant now) {
   report_wanted_ = false;
-  const core::EngineReport report = engine_.report();
+  const core::EngineReport report = engine_.report(now);
   next_beat_ = now + (report == reported_ ? idle_interval : pulse_interval);
   reported_ = report;
   situation_.native_replica = engine_.native_replica();

@@ -132,12 +132,16 @@ void BlockingCommands::review(Ctx* ctx) {
 }
 
 void BlockingCommands::end_waits_in_server(Ctx* ctx) {
+  if (!std::exchange(filter_.somebody_may_wait, false)) return;
   std::vector<std::uint64_t> ended;
   std::unordered_map<std::uint64_t, std::string> answers;
   clients_.each([&](ClientState& client) {
     if (client.waiting_slot == ClientState::no_slot) return;
     Verdict verdict = filter_.router.judge_waiting(client);
-    if (verdict.decision == core::Decision::serve) return;
+    if (verdict.decision == core::Decision::serve) {
+      filter_.somebody_may_wait = true;
+      return;
+    }
     client.waiting_slot = ClientState::no_slot;
     ended.push_back(client.id);
     answers[client.id] = std::move(verdict.text);

@@ -348,6 +348,7 @@ bool Filter::on_blocking(const Call& call, std::int32_t slot, bool held) {
   if (!held &&
       (!hooks.may_wait_here(call.client) || (can_look && router.finds_a_key(call.command, call.arguments)))) {
     call.client.waiting_slot = slot;
+    somebody_may_wait = true;
     call.client.waiting_writes = call.command.write;
     return false;
   }

@@ -126,6 +126,7 @@ class Filter {
   StepDown step_down{api, ctx, table, fence};
   Counters counters;
   std::set<std::uint64_t> put_off;  // clients whose command CLIENT PAUSE may still hold in the server
+  bool somebody_may_wait = false;   // false: no client has a waiting_slot
   bool ends_by_force = false;       // SHUTDOWN with FORCE
 
  private:

@@ -71,7 +71,9 @@ void Filter::let_into_set(const Call& call, Instant now) {
   fence.served(table);
   if (command.script) inner.transaction_begins(ClientState::no_slot, true);
   // It may wait on while writes are held, since nothing comes for it then.
-  if (command.blocking && !is_paused()) call.client.waiting_slot = 0;
+  if (!command.blocking || is_paused()) return;
+  call.client.waiting_slot = 0;
+  somebody_may_wait = true;
 }
 
 void Filter::stop_in_set(const Call& call, const Verdict& verdict) {

@@ -14,6 +14,8 @@ namespace {
 // nothing.
 constexpr const char* nobody_host = "127.0.0.1";
 constexpr const char* nobody_port = "1";
+// What the server refuses is told to people, and reports may come much more often.
+constexpr Duration refusal_interval = milliseconds(50);
 
 }  // namespace
 
@@ -222,7 +224,7 @@ void Engine::note_name(const ReplicationInfo& info) {
   names_.push_back(info.history);
 }
 
-core::EngineReport Engine::report() {
+core::EngineReport Engine::report(Instant now) {
   const ReplicationInfo info = read_replication();
   replica_ = info.is_replica;
   if (loaded_ == Loaded::just_now && !loading_) judge_loaded(info);
@@ -249,7 +251,14 @@ core::EngineReport Engine::report() {
   report.replicas = info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();
   if (info.is_replica && info.link_up) report.link = own_end_;
-  if (!info.is_replica && !loading_) report.refusal = refusal();
+  if (info.is_replica || loading_) {
+    refusal_.clear();
+    next_refusal_ = now;
+  } else if (now >= next_refusal_) {
+    refusal_ = refusal();
+    next_refusal_ = now + refusal_interval;
+  }
+  report.refusal = refusal_;
   replicas_ = info.replicas;
   return report;
 }

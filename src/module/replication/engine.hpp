@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/time.hpp"
 #include "core/engine.hpp"
 #include "module/replication/aof_marks.hpp"
 #include "module/replication/followers.hpp"
@@ -51,7 +52,7 @@ class Engine {
   // nobody. Core promotes it again when the settled log and a live lease still name this node.
   void fence_off(const std::string& host, std::uint16_t port);
 
-  core::EngineReport report();
+  core::EngineReport report(Instant now);
   bool native_replica() const { return replica_; }
   std::uint32_t replicas() const { return replicas_; }  // as last reported
   void set_native_replica(bool replica) { replica_ = replica; }
@@ -90,6 +91,8 @@ class Engine {
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
   std::uint64_t loaded_offset_ = 0, loaded_reign_ = 0;
   std::optional<ShardId> loaded_of_;
+  std::string refusal_;
+  Instant next_refusal_{};
   std::string own_end_;             // of the link to the primary
   std::vector<std::string> names_;  // as a primary, since it is one: of its history, the present one last
   Histories histories_;
