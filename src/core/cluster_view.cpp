@@ -113,17 +113,19 @@ bool ClusterView::apply_value(const Key& key, const std::optional<std::string>& 
 }
 
 bool ClusterView::apply_shard_value(const ShardSlotsKey& key, const std::optional<std::string>& value) {
-  auto& slots = metas_[key.shard].slots;
-  auto ranges = value ? parse_claimed(key.bucket, *value) : std::nullopt;
-  if (ranges && !ranges->empty()) {
-    for (const auto& claimed : *ranges) {
-      for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot)
-        claims_seen_[slot] = std::max(claims_seen_[slot], claimed.claim);
-    }
-    slots[key.bucket] = std::move(*ranges);
-    return true;
+  auto& claims = metas_[key.shard].claims;
+  const auto ranges = value ? parse_claimed(key.bucket, *value) : std::nullopt;
+  const auto [first, last] = bucket_range(key.bucket);
+  auto joined =
+      first == 0 ? std::vector<ClaimedRange>{} : claimed_in(claims, {0, static_cast<Slot>(first - 1)});
+  for (const auto& claimed : ranges.value_or(std::vector<ClaimedRange>{})) {
+    for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot)
+      claims_seen_[slot] = std::max(claims_seen_[slot], claimed.claim);
+    add_claimed(joined, claimed);
   }
-  slots.erase(key.bucket);
+  for (const auto& claimed : claimed_in(claims, {static_cast<Slot>(last + 1), slot_count}))
+    add_claimed(joined, claimed);
+  claims = std::move(joined);
   return ranges.has_value() || !value;
 }
 
@@ -137,10 +139,13 @@ bool ClusterView::is_alive(const NodeId& id) const {
   return found != nullptr && found->health != contract::Health::fail;
 }
 
-bool ClusterView::has_left(const NodeId& id) const {
+bool ClusterView::is_peer(const NodeId& id) const {
   const auto* found = member(id);
-  if (found != nullptr && found->shard == own_shard_) return false;
-  return std::ranges::find(may_be_leased_, id) == may_be_leased_.end();
+  return found != nullptr && found->shard == own_shard_;
+}
+
+bool ClusterView::has_left(const NodeId& id) const {
+  return !is_peer(id) && std::ranges::find(may_be_leased_, id) == may_be_leased_.end();
 }
 
 const std::vector<NodeId>& ClusterView::members_of(const ShardId& shard) const {

@@ -21,7 +21,7 @@ namespace vswim::core {
 struct ShardMeta {  // a shard's gossip registers, parsed
   std::optional<NodeId> primary;
   std::uint64_t epoch = 0;
-  std::map<std::uint16_t, std::vector<ClaimedRange>> slots;
+  std::vector<ClaimedRange> claims;  // of all its registers of slots: ascending, and joined where they can be
 };
 
 // The registers of one gossip namespace with their revisions, which every write must name.
@@ -55,6 +55,7 @@ class ClusterView {
   const std::map<NodeId, contract::Member>& members() const { return members_; }
   const contract::Member* member(const NodeId& id) const;
   bool is_alive(const NodeId& id) const;  // known, and not FAIL
+  bool is_peer(const NodeId& id) const;   // a member of the own shard
   bool has_left(const NodeId& id) const;  // the own shard, and holds no lease of it
   // Members of the own shard that only its log tells of.
   const std::vector<NodeId>& may_be_leased() const { return may_be_leased_; }

@@ -64,11 +64,6 @@ EngineReport Machine::loaded_report(bool of_any_age) const {
   return has_own_data() ? as_loaded(report, of_any_age, !engine.data_of) : report;
 }
 
-bool Machine::is_peer(const NodeId& node) const {
-  const auto* member = view.member(node);
-  return member != nullptr && member->shard == view.own_shard();
-}
-
 bool Machine::only_member() const {
   const auto& members = view.members_of(view.own_shard());
   return members.size() == 1 && members.front() == view.self();

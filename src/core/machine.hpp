@@ -215,7 +215,7 @@ struct Machine : ShardLife {
   bool alone() const { return view.members().size() <= 1; }
   // No claim of a later day may be lower than one of before: who loses a comparison drops its keys.
   ClaimNumber claim_seen(Slot slot) const { return std::max(view.claim_seen(slot), log.claim_seen(slot)); }
-  bool is_peer(const NodeId& node) const;  // a member of this node's shard
+  bool is_peer(const NodeId& node) const { return view.is_peer(node); }
   bool is_gone(const NodeId& node) const { return !is_peer(node) || !view.is_alive(node); }
   bool only_member() const;      // of its shard, this node
   bool is_replica_role() const;  // the own log names another primary

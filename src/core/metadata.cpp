@@ -123,6 +123,21 @@ std::optional<Key> parse_key(std::string_view text) {
   return std::nullopt;
 }
 
+void add_claimed(std::vector<ClaimedRange>& ranges, const ClaimedRange& next) {
+  if (ranges.empty() || ranges.back().claim != next.claim || ranges.back().range.last + 1 != next.range.first)
+    return ranges.push_back(next);
+  ranges.back().range.last = next.range.last;
+}
+
+std::vector<ClaimedRange> claimed_in(const std::vector<ClaimedRange>& ranges, SlotRange within) {
+  const auto [first, last] = within;
+  std::vector<ClaimedRange> found;
+  auto next = std::ranges::lower_bound(ranges, first, {}, [](const auto& one) { return one.range.last; });
+  for (; next != ranges.end() && next->range.first <= last; ++next)
+    found.push_back({{std::max(first, next->range.first), std::min(last, next->range.last)}, next->claim});
+  return found;
+}
+
 bool is_core_key(std::string_view text) {
   return text.substr(0, node_prefix.size()) == node_prefix ||
          text.substr(0, shard_prefix.size()) == shard_prefix;

@@ -50,6 +50,11 @@ struct ClaimedRange {
   friend bool operator==(const ClaimedRange&, const ClaimedRange&) = default;
 };
 
+// Behind those that are there; it joins the last one if it can.
+void add_claimed(std::vector<ClaimedRange>& ranges, const ClaimedRange& next);
+// The parts of ascending ranges that lie `within`.
+std::vector<ClaimedRange> claimed_in(const std::vector<ClaimedRange>& ranges, SlotRange within);
+
 struct OffsetRegister {
   std::uint64_t offset = 0;
   bool may_stand = false;

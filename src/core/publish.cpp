@@ -12,8 +12,6 @@ namespace vswim::core {
 
 namespace {
 
-using ClaimsByBucket = decltype(ShardMeta::slots);
-
 constexpr Duration reply_limit = seconds(2);
 
 // Under which claim a slot is published as this shard's.
@@ -25,31 +23,27 @@ std::optional<ClaimNumber> published_claim(const Machine& m, Slot slot) {
   return state_owns(lingering.state) ? std::optional(lingering.claim) : std::nullopt;
 }
 
-ClaimsByBucket projection(const Machine& m) {
-  auto cuts = m.log.cuts() | m.lingering.claims.cuts() | cuts_of(m.claims.yielding);
-  for (std::uint16_t b = 0; b < bucket_count; ++b) cuts.set(bucket_first(b));
-  ClaimsByBucket buckets;
-  for (const auto& range : stretches(cuts)) {
-    const auto claim = published_claim(m, range.first);
-    if (!claim) continue;
-    auto& claimed = buckets[bucket_of(range.first)];
-    if (!claimed.empty() && claimed.back().claim == *claim && claimed.back().range.last + 1 == range.first) {
-      claimed.back().range.last = range.last;
-    } else {
-      claimed.push_back({range, *claim});
-    }
+std::vector<ClaimedRange> own_claims(const Machine& m) {
+  std::vector<ClaimedRange> claims;
+  for (const auto& range : stretches(m.log.cuts() | m.lingering.claims.cuts() | cuts_of(m.claims.yielding))) {
+    if (const auto claim = published_claim(m, range.first)) add_claimed(claims, {range, *claim});
   }
-  return buckets;
+  return claims;
 }
 
 // Text is made only of what differs.
-void add_changed_slots(const Machine& m, const ClaimsByBucket& slots, contract::Batch& batch) {
-  const auto* published = m.view.shard(m.view.own_shard());
-  for (const auto& [bucket, claimed] : slots) {
-    if (published != nullptr && published->slots.contains(bucket) && published->slots.at(bucket) == claimed)
-      continue;
+void add_changed_slots(const Machine& m, contract::Batch& batch) {
+  static const ShardMeta nothing;
+  const auto* found = m.view.shard(m.view.own_shard());
+  const auto& published = found != nullptr ? *found : nothing;
+  const auto claims = own_claims(m);
+  if (claims == published.claims) return;
+  for (std::uint16_t bucket = 0; bucket < bucket_count; ++bucket) {
+    const auto claimed = claimed_in(claims, bucket_range(bucket));
+    if (claimed == claimed_in(published.claims, bucket_range(bucket))) continue;
     const auto key = key_text(ShardSlotsKey{m.view.own_shard(), bucket});
-    batch.push_back({key, claimed_text(claimed), m.view.global().revision(key)});
+    const auto text = claimed.empty() ? std::nullopt : std::optional(claimed_text(claimed));
+    batch.push_back({key, text, m.view.global().revision(key)});
   }
 }
 
@@ -73,15 +67,14 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   return desired;
 }
 
-void delete_others(const Machine& m, const ShardId& shard, const std::map<std::string, std::string>& desired,
-                   const ClaimsByBucket& slots, contract::Batch& batch) {
+// `stays` is asked with a register's key, and with what follows the shard's id in it.
+template <class Stays>
+void delete_others(const Machine& m, const ShardId& shard, contract::Batch& batch, const Stays& stays) {
   const auto prefix = "shard:" + shard.hex() + ":";
   const auto& live = m.view.global().live();
-  for (auto it = live.lower_bound(prefix); it != live.end() && it->first.rfind(prefix, 0) == 0; ++it) {
-    const auto key = parse_key(it->first);
-    const auto* of_slots = key ? std::get_if<ShardSlotsKey>(&*key) : nullptr;
-    const bool stays = of_slots != nullptr ? slots.contains(of_slots->bucket) : desired.contains(it->first);
-    if (!stays) batch.push_back({it->first, std::nullopt, it->second.revision});
+  for (auto it = live.lower_bound(prefix); it != live.end() && it->first.starts_with(prefix); ++it) {
+    if (!stays(it->first, std::string_view(it->first).substr(prefix.size())))
+      batch.push_back({it->first, std::nullopt, it->second.revision});
   }
 }
 
@@ -97,9 +90,10 @@ void publish_registers(Machine& m) {
     if (present == nullptr || *present != value) batch.push_back({key, value, m.view.global().revision(key)});
   }
   if (m.primary_here) {
-    const auto slots = projection(m);
-    add_changed_slots(m, slots, batch);
-    delete_others(m, m.view.own_shard(), desired, slots, batch);
+    add_changed_slots(m, batch);
+    delete_others(m, m.view.own_shard(), batch, [&](const std::string& key, std::string_view name) {
+      return name.starts_with("slots:") || desired.contains(key);
+    });
   }
   if (batch.empty()) return;
   // Who hears the claims of a substitute must know that it is one, or it would give up its keys for them.
@@ -134,7 +128,7 @@ void publish_offset(Machine& m) {
 
 void delete_shard_registers(Machine& m, const ShardId& shard) {
   contract::Batch batch;
-  delete_others(m, shard, {}, {}, batch);
+  delete_others(m, shard, batch, [](auto&&...) { return false; });
   if (!batch.empty()) write_gossip(m, contract::Scope::global, std::move(batch));
 }
 

@@ -13,9 +13,7 @@ namespace {
 
 std::size_t slots_of(const core::ShardMeta& meta) {
   std::size_t count = 0;
-  for (const auto& [bucket, ranges] : meta.slots) {
-    for (const auto& claimed : ranges) count += claimed.range.last - claimed.range.first + 1U;
-  }
+  for (const auto& claimed : meta.claims) count += claimed.range.last - claimed.range.first + 1U;
   return count;
 }
 
@@ -76,7 +74,7 @@ void Knowledge::find_shard() {
     const auto* meta = view_.shard(shard);
     const auto slots = meta == nullptr ? 0 : slots_of(*meta);
     if (slots == core::slot_count)
-      whole = std::max(whole, std::optional(std::pair(meta->slots.begin()->second.front().claim, shard)));
+      whole = std::max(whole, std::optional(std::pair(meta->claims.front().claim, shard)));
     divided = divided || (slots > 0 && slots < core::slot_count);
   }
   if (whole && !divided) {

@@ -40,7 +40,7 @@ bool has_live_primary(const Machine& m, const ShardId& shard) {
 // A founder that died before it had claimed the slots has left a shard that substitutes for nobody.
 bool claims_slots(const Machine& m, const ShardId& shard) {
   const auto* meta = m.view.shard(shard);
-  return meta != nullptr && !meta->slots.empty();
+  return meta != nullptr && !meta->claims.empty();
 }
 
 // The first of the kin of that kind of which `holds` is true: an ancestor before its substitutes, the better of rivals.
@@ -85,8 +85,8 @@ void withdraw_claims_of_losers(Machine& m) {
   for (const auto& [shard, kin] : m.takeovers.lineage.kin_of(m.view.own_shard())) {
     const auto* meta = m.view.shard(shard);
     const bool stronger = kin == Kin::better_rival && has_live_member(m, shard);
-    if (meta == nullptr || kin == Kin::ancestor || stronger) continue;
-    for (const auto& [bucket, ranges] : meta->slots) {
+    if (meta == nullptr || meta->claims.empty() || kin == Kin::ancestor || stronger) continue;
+    for (std::uint16_t bucket = 0; bucket < bucket_count; ++bucket) {
       const auto key = key_text(ShardSlotsKey{shard, bucket});
       if (const auto revision = m.view.global().revision(key)) batch.push_back({key, std::nullopt, revision});
     }

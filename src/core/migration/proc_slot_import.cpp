@@ -391,7 +391,7 @@ void on_offer(Machine& m, const NodeId& from, const MigrationOffer& offer) {
     return on_its_way && entry.peer == offer.shard;
   });
   // A job that is over there, of either direction: this one finds the slots free when it is over here, too.
-  if (not_free.any() && not_free == of_its_last) return;
+  if (not_free.any() && (not_free & ~of_its_last & ~being_given_up(m)).none()) return;
   if (not_free.any()) {
     return m.send(from, MigrationRefusal{m.view.own_shard(), offer.job,
                                          "slots " + slots_text(not_free, 8) + " are not free there"});

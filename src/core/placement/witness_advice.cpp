@@ -18,7 +18,7 @@ std::vector<contract::WitnessCost> witness_costs(const Machine& m) {
   }
   for (const auto& route : m.table.routes) {
     const auto* meta = m.view.shard(route.shard);
-    if (route.known && route.shard != m.view.own_shard() && meta != nullptr && !meta->slots.empty())
+    if (route.known && route.shard != m.view.own_shard() && meta != nullptr && !meta->claims.empty())
       costs[route.primary].cost = serves_slots;
   }
   std::vector<contract::WitnessCost> list;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 #include <vector>
 
 #include "core/routing/endpoints.hpp"
@@ -43,11 +44,9 @@ SlotSet all_cuts(const ClusterView& view, const LogView& log, const RoutingFacts
   for (const auto& [shard, slots] : facts.handed) cuts |= cuts_of(slots);
   for (const auto& [id, logged] : log.imports()) cuts |= cuts_of(logged.value.slots);
   for (const auto& [shard, meta] : view.shard_metas()) {
-    for (const auto& [bucket, ranges] : meta.slots) {
-      for (const auto& claimed : ranges) {
-        cuts.set(claimed.range.first);
-        cuts.set((claimed.range.last + 1U) % slot_count);
-      }
+    for (const auto& claimed : meta.claims) {
+      cuts.set(claimed.range.first);
+      cuts.set((claimed.range.last + 1U) % slot_count);
     }
   }
   return cuts;
@@ -61,17 +60,14 @@ void add_published_owners(RoutingTable& table, const ClusterView& view, const Sl
   for (std::uint16_t i = 0; i < routes; ++i) {
     const auto* meta = view.shard(table.routes[i].shard);
     if (meta == nullptr) continue;
-    for (const auto& [bucket, ranges] : meta->slots) {
-      for (const auto& claimed : ranges) {
-        const Claim claim{claimed.claim, table.routes[i].shard};
-        for (std::size_t slot = claimed.range.first; slot <= claimed.range.last;
-             slot = cuts._Find_next(slot)) {
-          const auto owner = table.owner[slot];
-          if (owner != RoutingTable::unowned && !outranks(claim, {best[slot], table.routes[owner].shard}))
-            continue;
-          table.owner[slot] = i;
-          best[slot] = claim.number;
-        }
+    for (const auto& claimed : meta->claims) {
+      const Claim claim{claimed.claim, table.routes[i].shard};
+      for (std::size_t slot = claimed.range.first; slot <= claimed.range.last; slot = cuts._Find_next(slot)) {
+        const auto owner = table.owner[slot];
+        if (owner != RoutingTable::unowned && !outranks(claim, {best[slot], table.routes[owner].shard}))
+          continue;
+        table.owner[slot] = i;
+        best[slot] = claim.number;
       }
     }
   }
@@ -98,7 +94,10 @@ void add_own_slots(RoutingTable& table, const LogView& log, const RoutingFacts& 
   for (const auto& range : table.stretches) {
     const Slot slot = range.first;
     const auto& entry = log.slots().at(slot);
-    table.mode[slot] = mode_of(entry.state);
+    // Nothing is open about a slot that has arrived, also before the log is clear of it.
+    const bool elsewhere = table.owner[slot] != table.own_route && table.owner[slot] != RoutingTable::unowned;
+    const bool arrived = elsewhere && entry.state == SlotState::handed_over;
+    table.mode[slot] = arrived ? SlotMode::stable : mode_of(entry.state);
     table.peer[slot] = table.mode[slot] == SlotMode::stable ? RoutingTable::unowned : route_of(entry.peer);
     const bool here = table.primary_here && !facts.withheld[slot];
     table.served[slot] = here && log.slot_right(slot);
@@ -215,10 +214,11 @@ bool brings_confirmed(const ClusterView& view, const LogView& log) {
   });
 }
 
+// A stretch was alike before, too: its last slot says what all but the first have.
 template <class Value>
 void spread(std::array<Value, slot_count>& values, const std::vector<SlotRange>& stretches) {
   for (const auto& range : stretches) {
-    if (!all_alike(values, range))
+    if (values[range.first] != values[range.last])
       std::fill_n(&values[range.first], range.last - range.first + 1, Value{values[range.first]});
   }
 }
@@ -228,7 +228,8 @@ void spread(std::array<Value, slot_count>& values, const std::vector<SlotRange>&
 void build_routing(RoutingTable& table, const ClusterView& view, const LogView& log, const Settings& settings,
                    const RoutingFacts& facts) {
   add_routes(table, view, settings);
-  const auto cuts = all_cuts(view, log, facts);
+  const auto needed = all_cuts(view, log, facts);
+  const auto cuts = needed | std::exchange(table.cuts, needed);
   table.stretches = stretches(cuts);
   add_published_owners(table, view, cuts);
   add_copies(table, log);

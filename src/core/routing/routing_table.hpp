@@ -45,7 +45,8 @@ struct RoutingTable {
   std::array<std::uint16_t, slot_count> owner{};  // index into routes; `unowned`
   std::array<SlotMode, slot_count> mode{};        // of slots that this node's shard serves or imports
   std::array<std::uint16_t, slot_count> peer{};   // of slots that are not stable: the other end's route
-  std::vector<SlotRange> stretches;  // of slots that are alike in all that this cluster knows of them
+  SlotSet cuts;                      // between slots that differ in anything that this cluster knows of them
+  std::vector<SlotRange> stretches;  // of slots that are alike, and were in the build before
   std::vector<Route> routes;
   std::uint16_t own_route = unowned;  // index of this node's shard
   std::shared_ptr<const OutsideRoutes>

@@ -40,11 +40,9 @@ void linger_handed(Machine& m, const SlotSet& slots, const ShardId& taker) {
 void linger_published(Machine& m) {
   const auto* published = m.view.shard(m.view.own_shard());
   if (published == nullptr) return;
-  for (const auto& [bucket, ranges] : published->slots) {
-    for (const auto& claimed : ranges) {
-      for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot) {
-        if (!m.log.slots().owned()[slot]) keep_published(m, static_cast<Slot>(slot), 0);
-      }
+  for (const auto& claimed : published->claims) {
+    for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot) {
+      if (!m.log.slots().owned()[slot]) keep_published(m, static_cast<Slot>(slot), 0);
     }
   }
   if (m.lingering.claims.owns_any()) m.lingering.until = m.now + linger_time;
@@ -59,11 +57,9 @@ void forget_handed(Machine& m) {
       it = handed.erase(it);
       continue;
     }
-    for (const auto& [bucket, ranges] : meta->slots) {
-      for (const auto& claimed : ranges) {
-        for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot) {
-          if (claimed.claim > m.log.claim_seen(static_cast<Slot>(slot))) it->second.reset(slot);
-        }
+    for (const auto& claimed : meta->claims) {
+      for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot) {
+        if (claimed.claim > m.log.claim_seen(static_cast<Slot>(slot))) it->second.reset(slot);
       }
     }
     it = it->second.none() ? handed.erase(it) : std::next(it);

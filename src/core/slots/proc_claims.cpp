@@ -14,6 +14,7 @@ namespace {
 
 constexpr Duration ask_interval = seconds(1);
 constexpr Duration job_limit = seconds(10);
+constexpr Duration company_limit = milliseconds(100);  // valkey-cli has come to its next slot by then
 constexpr std::size_t ranges_named_max = 8;
 
 // Own slots that another shard with members publishes under a higher claim, by that shard.
@@ -22,14 +23,11 @@ std::map<ShardId, SlotSet> outranked(const Machine& m) {
   const auto& own = m.view.own_shard();
   for (const auto& [shard, meta] : m.view.shard_metas()) {
     if (shard == own || m.view.members_of(shard).empty()) continue;
-    for (const auto& [bucket, ranges] : meta.slots) {
-      if (m.log.slots().bucket(bucket) == nullptr) continue;
-      for (const auto& claimed : ranges) {
-        for (const auto& range : stretches(m.log.slots().cuts(), claimed.range)) {
-          const auto& entry = m.log.slots().at(range.first);
-          if (state_owns(entry.state) && outranks({claimed.claim, shard}, {entry.claim, own}))
-            add_range(found[shard], range);
-        }
+    for (const auto& claimed : meta.claims) {
+      for (const auto& range : stretches(m.log.slots().cuts(), claimed.range)) {
+        const auto& entry = m.log.slots().at(range.first);
+        if (state_owns(entry.state) && outranks({claimed.claim, shard}, {entry.claim, own}))
+          add_range(found[shard], range);
       }
     }
   }
@@ -74,6 +72,23 @@ void give_up_slots(Machine& m, SlotJob job, const ShardId& winner) {
   change_slots(m, std::move(job), job_limit);
 }
 
+// A slot that was promised to that shard, and has no keys here, needs no answer: nothing is served or dropped on gossip's word.
+// Returns those slots.
+SlotSet clear_promised(Machine& m, const ShardId& taker, const SlotSet& slots) {
+  const auto primary = m.view.primary_of(taker);
+  if (!primary || !claims_count(m, *primary)) return {};
+  auto promised = slots_where(
+      m, slots, [&](const SlotEntry& entry) { return is_handed_over(entry) && entry.peer == taker; });
+  promised &= ~with_keys(m, promised) & ~m.gives.with_keys;
+  SlotJob job;
+  job.remove = promised & ~being_given_up(m);
+  // What a shard may do once it has no slots must not wait.
+  if ((m.log.slots().owned() & ~promised).any()) job.alone_from = m.now + company_limit;
+  linger(m, job.remove);
+  give_up_slots(m, std::move(job), taker);
+  return promised;
+}
+
 }  // namespace
 
 void check_claims(Machine& m, bool routing_changed) {
@@ -83,12 +98,13 @@ void check_claims(Machine& m, bool routing_changed) {
     m.claims.next_ask = Instant::never();
     return;
   }
-  const auto lost = outranked(m);
+  auto lost = outranked(m);
   if (lost.empty()) {
     m.claims.next_ask = Instant::never();
     m.claims.disputed_noted.reset();
     return;
   }
+  for (auto& [shard, slots] : lost) slots &= ~clear_promised(m, shard, slots);
   if (m.claims.next_ask != Instant::never() && !m.due(m.claims.next_ask)) return;
   m.claims.next_ask = m.in(ask_interval);
   for (const auto& [shard, slots] : lost) {
@@ -98,7 +114,7 @@ void check_claims(Machine& m, bool routing_changed) {
                                      m.name_of(shard) + " with a higher claim; asking its primary");
       m.claims.disputed_noted |= slots;
     }
-    if (primary) m.send(*primary, ClaimQuestion{shard, slots});
+    if (primary && slots.any()) m.send(*primary, ClaimQuestion{shard, slots});
   }
 }
 
@@ -167,6 +183,7 @@ void end_yielding(Machine& m) {
 }
 
 void on_given_up(Machine& m, const SlotJob& job) {
+  m.dirty |= (m.claims.yielding & job.remove).any();
   m.claims.yielding &= ~job.remove;
   if (job.compared) m.claims.next_ask = m.wake_at(m.now);  // about those that another shard got meanwhile
 }

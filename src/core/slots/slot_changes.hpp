@@ -37,10 +37,13 @@ struct SlotJob {
   std::optional<ShardId> lost_to;  // and their keys go once the log is cleared (rule I21)
   std::optional<CommandTicket> client;
   Instant limit;
+  // Nobody waits for this job: until then it waits for another one, to share an entry with.
+  std::optional<Instant> alone_from;
 };
 struct SlotJobs {
   std::deque<SlotJob> queue;  // done one after the other
-  Ticket write;               // of the first
+  Ticket write;               // of the first,
+  std::size_t written = 0;    // or of the first two
 };
 
 // ---- between shards ----

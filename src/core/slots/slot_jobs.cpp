@@ -12,17 +12,30 @@ namespace {
 
 constexpr Duration drop_look = milliseconds(5);  // at whether a slot's keys are gone
 
-contract::Batch batch_of(const Machine& m, const SlotJob& job) {
-  auto touched = job.add | job.remove;
-  if (job.change) touched.set(job.change->slot);
-  return slot_batch(m, touched,
-                    [&](Slot slot, const SlotEntry& entry) { return after(m, job, slot, entry); });
+// Of the first `count` jobs.
+contract::Batch batch_of(const Machine& m, std::size_t count) {
+  const auto& queue = m.slot_jobs.queue;
+  SlotSet touched;
+  for (std::size_t i = 0; i < count; ++i) {
+    const auto& job = queue[i];
+    touched |= job.add | job.remove;
+    if (job.change) touched.set(job.change->slot);
+  }
+  return slot_batch(m, touched, [&](Slot slot, SlotEntry entry) {
+    for (std::size_t i = 0; i < count; ++i) entry = after(m, queue[i], slot, entry);
+    return entry;
+  });
+}
+
+SlotJob take_first(Machine& m) {
+  auto job = std::move(m.slot_jobs.queue.front());
+  m.slot_jobs.queue.pop_front();
+  return job;
 }
 
 void finish(Machine& m, const SlotJob& job) {
   on_given_up(m, job);
   if (job.lost_to) m.act(DropSlots{slot_list(job.remove)});
-  m.dirty = true;
   if (job.hand_over) return on_handed_over(m, job);
   if (job.client) reply_when_published(m, *job.client);
 }
@@ -52,36 +65,28 @@ std::optional<Slot> unfinished_drop(const Machine& m, const SlotJob& job) {
   return std::nullopt;
 }
 
-// The first job's log write; absent when it has been given up.
-std::optional<contract::Batch> next_batch(Machine& m, const SlotJob& job) {
-  if (!m.primary_here) {
-    give_up(m, job, "this node is not the primary of its shard with a live lease, try again later");
-    return std::nullopt;
-  }
-  if (job.change && !may_change(*job.change, m.log.slots().at(job.change->slot))) {
-    give_up(m, job, "slot " + std::to_string(job.change->slot) + " changed meanwhile, try again");
-    return std::nullopt;
-  }
+// Why this job cannot be written now; empty: it can.
+std::string refusal(const Machine& m, const SlotJob& job) {
+  if (!m.primary_here) return "this node is not the primary of its shard with a live lease, try again later";
+  if (job.change && !may_change(*job.change, m.log.slots().at(job.change->slot)))
+    return "slot " + std::to_string(job.change->slot) + " changed meanwhile, try again";
   if (const auto slot = unfinished_drop(m, job)) {
-    give_up(m, job,
-            "keys of slot " + std::to_string(*slot) +
-                ", which another shard took, are still being removed, try again");
-    return std::nullopt;
+    return "keys of slot " + std::to_string(*slot) +
+           ", which another shard took, are still being removed, try again";
   }
-  if (const auto slot = migrating_slot(m, job)) {
-    give_up(m, job, "slot " + std::to_string(*slot) + std::string(being_migrated));
-    return std::nullopt;
-  }
-  return batch_of(m, job);
+  const auto slot = migrating_slot(m, job);
+  return slot ? "slot " + std::to_string(*slot) + std::string(being_migrated) : "";
 }
 
-void on_written(Machine& m, const contract::Completed& done) {
-  if (m.slot_jobs.write != done.ticket) return;  // given up since
-  const bool stale = done.outcome == contract::Outcome::stale;
-  // Computed from an older revision: once more from what is shown now.
-  if (stale && m.now < m.slot_jobs.queue.front().limit && !m.slot_jobs.queue.front().compared) return;
-  const auto job = std::move(m.slot_jobs.queue.front());
-  m.slot_jobs.queue.pop_front();
+// The first job and the next one: the end of one slot's move and the beginning of another's take one sync of the disks.
+bool share_an_entry(const Machine& m) {
+  const auto& queue = m.slot_jobs.queue;
+  if (queue.size() < 2 || !queue[0].alone_from || !queue[1].change) return false;
+  return !queue[0].remove[queue[1].change->slot] && refusal(m, queue[1]).empty();
+}
+
+void end_first(Machine& m, const contract::Completed& done) {
+  const auto job = take_first(m);
   switch (done.outcome) {
     case contract::Outcome::ok: finish(m, job); break;
     case contract::Outcome::stale: give_up(m, job, "the shard's log changed meanwhile, try again"); break;
@@ -92,6 +97,16 @@ void on_written(Machine& m, const contract::Completed& done) {
       give_up(m, job,
               "the change may or may not have been committed (" + done.text + "), look at CLUSTER NODES");
       break;
+  }
+}
+
+void on_written(Machine& m, const contract::Completed& done) {
+  if (m.slot_jobs.write != done.ticket) return;  // given up since
+  for (std::size_t i = 0; i < m.slot_jobs.written; ++i) {
+    const auto& job = m.slot_jobs.queue.front();
+    // Computed from an older revision: once more from what is shown now.
+    if (done.outcome == contract::Outcome::stale && m.now < job.limit && !job.compared) return;
+    end_first(m, done);
   }
 }
 
@@ -111,7 +126,7 @@ SlotSet being_given_up(const Machine& m) {
 // The slot is this shard's before and after, so it stays its.
 void keep_slots(Machine& m, const SlotSet& slots) {
   auto& queue = m.slot_jobs.queue;
-  for (std::size_t i = in_flight(m, m.slot_jobs.write) ? 1 : 0; i < queue.size(); ++i) {
+  for (std::size_t i = in_flight(m, m.slot_jobs.write) ? m.slot_jobs.written : 0; i < queue.size(); ++i) {
     if (!queue[i].compared) queue[i].remove &= ~slots;
   }
 }
@@ -125,14 +140,18 @@ void run_slot_jobs(Machine& m) {
       m.in(drop_look);
       return;
     }
-    auto batch = next_batch(m, job);
-    if (batch && !batch->empty()) {
-      m.slot_jobs.write = write_log(m, std::move(*batch), on_written);
+    if (const auto reason = refusal(m, job); !reason.empty()) {
+      give_up(m, take_first(m), reason);
+      continue;
+    }
+    if (job.alone_from && m.slot_jobs.queue.size() == 1 && !m.due(*job.alone_from)) return;
+    m.slot_jobs.written = share_an_entry(m) ? 2 : 1;
+    if (auto batch = batch_of(m, m.slot_jobs.written); !batch.empty()) {
+      m.slot_jobs.write = write_log(m, std::move(batch), on_written);
       return;
     }
-    const auto done = std::move(m.slot_jobs.queue.front());
-    m.slot_jobs.queue.pop_front();
-    if (batch) finish(m, done);
+    m.dirty = true;  // as an entry would make it
+    finish(m, take_first(m));
   }
 }
 

@@ -3,7 +3,6 @@
 
 #include <bitset>
 #include <cstdint>
-#include <cstring>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -53,12 +52,6 @@ std::vector<SlotRange> runs(const SlotSet& slots);
 SlotSet cuts_of(const SlotSet& slots);
 std::vector<SlotRange> stretches(const SlotSet& cuts, SlotRange within = {0, slot_count - 1});
 void add_range(SlotSet& slots, SlotRange range);
-// Whether an array by slot has one value all over the range.
-template <class BySlot>
-bool all_alike(const BySlot& values, SlotRange range) {
-  const auto* first = &values[range.first];
-  return std::memcmp(first, first + 1, sizeof *first * (range.last - range.first)) == 0;
-}
 // At most `ranges_max` ranges, then "...", so that an error text stays readable.
 std::string slots_text(const SlotSet& slots, std::size_t ranges_max);
 std::vector<std::string_view> split(std::string_view text, char separator);

@@ -45,6 +45,9 @@ using Bucket = std::array<SlotEntry, bucket_slots>;
 
 constexpr std::uint16_t bucket_of(Slot slot) { return slot / bucket_slots; }
 constexpr Slot bucket_first(std::uint16_t bucket) { return static_cast<Slot>(bucket * bucket_slots); }
+constexpr SlotRange bucket_range(std::uint16_t bucket) {
+  return {bucket_first(bucket), static_cast<Slot>(bucket_first(bucket) + bucket_slots - 1)};
+}
 
 // States in which the slot's data is this shard's, and served when the log's word is settled (rule L4b).
 constexpr bool state_serves(SlotState state) {

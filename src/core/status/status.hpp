@@ -52,6 +52,7 @@ struct State {  // watch.cpp
   Instant settled_at = Instant::never();  // before, what is new to this node is no news
   std::vector<ShardId> shards;            // that ever owned a slot; slot_owners points in here
   std::vector<std::uint16_t> slot_owners;
+  bool slot_owners_lag = false;  // behind the routing table: they may differ within one of its stretches
   Instant majority_lost_at = Instant::never();  // each failover takes a moment without a leader
   bool majority_loss_told = false;
   NodeId named;  // by the shard's log, as primary

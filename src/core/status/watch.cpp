@@ -176,12 +176,15 @@ void note_slots(Machine& m) {
   std::vector<std::uint16_t> numbers;  // by route
   for (const auto& route : m.table.routes) numbers.push_back(number_of(s, route.shard));
   std::map<std::pair<std::uint16_t, std::uint16_t>, SlotSet> moved;
-  const bool settled = m.now >= s.settled_at;
+  const bool settled = m.now >= s.settled_at, lagged = std::exchange(s.slot_owners_lag, false);
   for (const auto& range : m.table.stretches) {
     const auto route = m.table.owner[range.first];
     const auto owner = route == RoutingTable::unowned ? nobody : numbers[route];
-    if (owner == nobody && !settled) continue;
-    if (owner == s.slot_owners[range.first] && all_alike(s.slot_owners, range)) continue;
+    if (owner == nobody && !settled) {
+      s.slot_owners_lag = true;
+      continue;
+    }
+    if (owner == s.slot_owners[range.first] && !lagged) continue;
     for (Slot slot = range.first; slot <= range.last; ++slot) {
       const auto before = std::exchange(s.slot_owners[slot], owner);
       if (before != owner && (before != nobody || settled)) moved[{before, owner}].set(slot);

@@ -100,6 +100,44 @@ TEST_CASE("a slot that has moved may go on at once") {
   }
 }
 
+TEST_CASE("slots that move in a row take two entries in each log, and the last one is cleared by itself") {
+  auto cluster = three_shards();
+  const auto entries = [&](std::size_t node) {
+    return std::stoi(info_field(*cluster, node, "swim_log_revision"));
+  };
+  const auto say = [&](std::size_t node, int moving, const char* what, std::size_t other) {
+    CHECK(is_ok(cluster->command(node, {"SETSLOT", std::to_string(moving), what, id_of(*cluster, other)})));
+  };
+  const int slots = 10, at_source = entries(0), at_target = entries(1);
+  for (int moving = 0; moving < slots; ++moving) {
+    say(1, moving, "IMPORTING", 0);
+    say(0, moving, "MIGRATING", 1);
+    for (const std::size_t node : {1U, 0U, 2U}) say(node, moving, "NODE", 1);
+  }
+  cluster->run_for(seconds(1));
+  CHECK(entries(0) - at_source == 2 * slots + 1);
+  CHECK(entries(1) - at_target == 2 * slots);
+  CHECK(node_line(*cluster, 0, 0).back() == "10-100");
+}
+
+TEST_CASE("a slot that has just gone key by key is not refused when MIGRATESLOTS brings it back") {
+  auto cluster = three_shards();
+  opened(*cluster);
+  for (const std::size_t node : {1U, 0U}) CHECK(is_ok(setslot(*cluster, node, "NODE", 1)));
+  CHECK(mode(*cluster, 0) == SlotMode::stable);
+  CHECK(is_ok(cluster->command(1, {"MIGRATESLOTS", "SLOTSRANGE", "7", "7", "NODE", id_of(*cluster, 0)})));
+  cluster->run_for(seconds(1));
+  CHECK(is_ok(cluster->command(1, {"CANCELSLOTMIGRATIONS"})));  // it is under way: these engines send no keys
+}
+
+TEST_CASE("who has given its last slot away does not wait to clear it") {
+  auto cluster = three_shards();
+  for (const std::size_t node : {2U, 0U}) CHECK(is_ok(setslot(*cluster, node, "NODE", 2)));
+  for (const std::size_t node : {1U, 2U}) CHECK(is_ok(setslot(*cluster, node, "NODE", 1)));
+  cluster->run_for(milliseconds(20));
+  CHECK(is_ok(cluster->command(2, {"REPLICATE", id_of(*cluster, 1)})));
+}
+
 TEST_CASE("at no instant do both shards serve a slot that changes hands") {
   auto cluster = three_shards();
   opened(*cluster);
