@@ -11,13 +11,14 @@ constexpr std::size_t bystanders_max = 3;  // a shard of one has nobody else to 
 }
 
 // Said of a start that is on the disk, or the next one would bear the same number.
-void Provider::State::prepare_last_words() {
+void Provider::State::prepare_last_words(bool new_view) {
   LastWords words;
   const auto* seat = own_seat();
   if (seat != nullptr && durable_write != 0 && !reset && !leaving) {
     words.header = blank_packet({}).header;
     const auto ballot = seat->dying_ballot();
     words.died = {record.membership.shard, seat->configuration().epoch, ballot.round, ballot.seat};
+    if (!new_view && words.header == last_words.header && words.died == last_words.died) return;
     const auto tell = [&](const NodeId& node) {
       const auto address = node == record.node ? std::nullopt : address_of(node);
       if (address && std::ranges::find(words.to, *address) == words.to.end()) words.to.push_back(*address);

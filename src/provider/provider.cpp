@@ -33,9 +33,11 @@ void Provider::State::complete(const Ticket& ticket, contract::Outcome outcome, 
 
 bool Provider::State::busy() const { return join || move || reset || !forgets.empty(); }
 
-// Heartbeats and probes wake a node several times a second: an idle tick comes with one of them.
+// Heartbeats wake a node several times a second: an idle tick and a probe come with one of them.
 void Provider::State::tick_if_due(Instant now) {
-  if (!stand_in && now + (busy() ? Duration{} : idle_tick / 3) >= next_tick) on_tick(now);
+  if (stand_in) return;
+  swim->on_turn(now);
+  if (now + (busy() ? Duration{} : idle_tick / 3) >= next_tick) on_tick(now);
 }
 
 void Provider::State::pump(Instant now) {
@@ -78,19 +80,19 @@ void Provider::State::pump(Instant now) {
   }
   push_large_news();
   if (now >= next_gossip) send_gossip_round(now);
-  if (view_dirty || next_view <= now) {
+  const bool new_view = view_dirty || next_view <= now;
+  if (new_view) {
     view_dirty = false;
     last_view_at = now;
     next_view = Instant::never();
     const auto views = swim->members();
-    save_own_shard(now);
+    save_members(now, false);
     publish_view(now, views);
     refresh_policies(now, views);
     choose_bystanders(views);
   }
   publish_status(now);
-  prepare_last_words();
-  if (members_dirty && !file_names_others) save_hints(now, false);
+  prepare_last_words(new_view);
   compact_if_large();
   if (busy()) next_tick = std::min(next_tick, now + busy_tick);
 }

@@ -257,7 +257,7 @@ struct Provider::State {
   void rewrite_file();
   void compact_if_large();
   void save_hints(Instant now, bool at_once);
-  void save_own_shard(Instant now);
+  void save_members(Instant now, bool at_once);
   void on_durable(Instant now, std::uint64_t sequence);
 
   // ---- inbound.cpp
@@ -343,7 +343,7 @@ struct Provider::State {
   std::vector<NodeId> shard_members(const ShardId& shard) const;
 
   // ---- last_words.cpp
-  void prepare_last_words();
+  void prepare_last_words(bool new_view);  // without one they go to whom they went
   void choose_bystanders(const std::vector<swim::MemberView>& views);
   bool on_death(Instant now, const wire::Header& header, const wire::Died& died);  // false: of a stranger
   void tell_seat(Instant now, const wire::Header& header, const wire::Died& died);

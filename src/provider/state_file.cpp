@@ -69,28 +69,26 @@ void Provider::State::compact_if_large() {
   if (file_bytes > file_slack_bytes && file_bytes > file_base_bytes * 2) rewrite_file();
 }
 
+// A member of the own shard is on the disk before any entry that Core writes about it, and so is somebody to ask at the next start.
+void Provider::State::save_members(Instant now, bool at_once) {
+  if (!members_dirty) return;
+  auto own_shard = swim->in_shard(record.membership.shard);
+  const bool urgent = own_shard != own_shard_saved || (swim->size() > 1 && !file_names_others);
+  if (!at_once && !urgent && now < members_saved + hint_rest(members_interval, swim->size())) return;
+  members_dirty = false;
+  members_saved = now;
+  own_shard_saved = std::move(own_shard);
+  file_names_others = swim->size() > 1;
+  append(wire::KnownMembersRecord{swim->snapshot()});
+}
+
 void Provider::State::save_hints(Instant now, bool at_once) {
-  const bool first_others = swim->size() > 1 && !file_names_others;
-  if (members_dirty &&
-      (at_once || first_others || now >= members_saved + hint_rest(members_interval, swim->size()))) {
-    members_dirty = false;
-    members_saved = now;
-    file_names_others = swim->size() > 1;
-    append(wire::KnownMembersRecord{swim->snapshot()});
-  }
+  save_members(now, at_once);
   if (gossip_dirty && (at_once || now >= gossip_saved + hint_rest(gossip_interval, global->size()))) {
     gossip_dirty = false;
     gossip_saved = now;
     append(wire::GossipHintRecord{global->snapshot()});
   }
-}
-
-// A member of the own shard is on the disk before any entry that Core writes about it.
-void Provider::State::save_own_shard(Instant now) {
-  auto members = swim->in_shard(record.membership.shard);
-  if (members == own_shard_saved) return;
-  own_shard_saved = std::move(members);
-  save_hints(now, true);
 }
 
 void Provider::State::on_durable(Instant now, std::uint64_t sequence) {

@@ -151,13 +151,13 @@ void Provider::State::repeat_evidence(Instant now) {
   const auto* seat = own_seat();
   // A leader whose own deadline has passed proves nothing any more: another may grant by now (rule L10).
   if (seat == nullptr || !seat->leads() || seat->leader_deadline() <= now) return;
-  const auto by_log_only = members_by_log_only();
   for (auto& [node, lease] : peer_leases) {
-    const auto view = swim->find(node);
     const bool news = lease.ended || lease.since + evidence_horizon * 2 > now;
     if (!news || lease.asserted + evidence_interval > now) continue;
+    const auto view = swim->find(node);
+    const auto* voter = shard_log::find_voter(seat->configuration(), node);
     const bool by_swim = view && view->record.shard == record.membership.shard;
-    if (!by_swim && std::ranges::find(by_log_only, node) == by_log_only.end()) continue;
+    if (!by_swim && (voter == nullptr || voter->role == shard_log::Role::witness)) continue;
     lease.asserted = now;
     tell_evidence(node, lease.ended);
   }

@@ -19,11 +19,7 @@ void Swim::State::on_timer(Instant now) {
   }
   if (probe && !probe->answered && probe->indirect_at <= now) ask_relays(now);
   if (probe && !probe->answered && probe->last_at <= now) ping_again(Instant::never());
-  if (up.size() > 0 && next_probe_at <= now) {
-    end_period(now);
-    begin_probe(now);
-    expire_one(now);
-  }
+  if (up.size() > 0 && next_probe_at <= now) next_period(now);
   if (next_suspicion_at <= now) check_suspicions(now);
   if (down.size() > 0 && next_down_at <= now) {
     next_down_at = now + settings.probe_period;
@@ -36,6 +32,11 @@ void Swim::State::on_timer(Instant now) {
   if (!rumours.empty() && up.size() > 0 && next_gossip_at <= now) gossip(now);
 }
 
+void Swim::State::on_turn(Instant now) {
+  const bool soon = now + settings.probe_period / 3 >= next_probe_at;
+  if (soon && probe && probe->answered && is_active() && up.size() > 0) next_period(now);
+}
+
 Instant Swim::State::next_deadline() const {
   if (!is_active()) return Instant::never();
   Instant deadline = std::min(errands.next_deadline(), next_seed_at);
@@ -45,6 +46,12 @@ Instant Swim::State::next_deadline() const {
   if (down.size() > 0) deadline = std::min(deadline, next_down_at);
   if (!suspicions.empty()) deadline = std::min(deadline, next_suspicion_at);
   return deadline;
+}
+
+void Swim::State::next_period(Instant now) {
+  end_period(now);
+  begin_probe(now);
+  expire_one(now);
 }
 
 void Swim::State::end_period(Instant now) {
@@ -69,7 +76,7 @@ Slot Swim::State::next_target() {
 
 void Swim::State::begin_probe(Instant now) {
   const Slot target = next_target();
-  next_probe_at = now + health.scaled(settings.probe_period);
+  next_probe_at = std::max(now, next_probe_at) + health.scaled(settings.probe_period);
   if (target == no_slot) return;
   const MemberUpdate record = table.record(target);
   probe = Probe{++last_sequence, target, record.id, now, now + health.scaled(settings.probe_timeout)};

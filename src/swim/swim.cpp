@@ -21,6 +21,7 @@ void Swim::step(Instant now, const NodeId& from, const Address& address, const M
 }
 
 void Swim::on_timer(Instant now) { state_->on_timer(now); }
+void Swim::on_turn(Instant now) { state_->on_turn(now); }
 Instant Swim::next_deadline() const { return state_->next_deadline(); }
 Output Swim::take_output() { return std::exchange(state_->output, {}); }
 

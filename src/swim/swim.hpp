@@ -94,6 +94,9 @@ class Swim {
   void step(Instant now, const NodeId& from, const Address& address, const Message& message,
             std::span<const MemberUpdate> updates);
   void on_timer(Instant now);
+  // For a node that is awake anyway: if the last probe was answered, the next one may leave up to a third of a period early.
+  // Its period ends when it would have.
+  void on_turn(Instant now);
   Instant next_deadline() const;
   Output take_output();
 

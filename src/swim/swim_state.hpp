@@ -89,6 +89,8 @@ struct Swim::State {
   // detector.cpp
   void on_timer(Instant now);
   Instant next_deadline() const;
+  void on_turn(Instant now);
+  void next_period(Instant now);
   void end_period(Instant now);
   Slot next_target();
   void begin_probe(Instant now);

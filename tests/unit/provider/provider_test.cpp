@@ -366,9 +366,11 @@ TEST_CASE("FORGET removes a node everywhere, a restart does not bring it back, a
 
 TEST_CASE("a node that dies as soon as it has shown a new member of its shard starts with that member") {
   World world;
-  for (int n = 1; n <= 2; ++n) world.add(n);
+  for (int n = 1; n <= 3; ++n) world.add(n);
   REQUIRE(world.meet(2, 1).outcome == Outcome::ok);
   world.run_for(seconds(5));
+  REQUIRE(world.meet(3, 1).outcome == Outcome::ok);  // so the members were saved a moment ago
+  REQUIRE(world.run_until(seconds(5), [&] { return world.nodes[1].view.members.size() == 3; }));
   const auto shard = world.nodes[1].provider->shard_id();
   const auto members = [&] {
     return std::ranges::count(world.nodes[1].view.members, shard, &contract::Member::shard);

@@ -115,6 +115,31 @@ TEST_CASE("a node whose state file was rolled back speaks above what others reme
   CHECK(swim.self().life > remembered.life);
 }
 
+TEST_CASE("a node that is awake anyway probes early, but no more often, and never cuts a probe short") {
+  Swim swim = machine_knowing({2});
+  const auto probed = [&](bool answered) {
+    const Output output = swim.take_output();
+    const auto* ping = sent<Ping>(output);
+    if (ping != nullptr && answered)
+      swim.step(start, ping->to, ping->address, Ack{std::get<Ping>(ping->message).sequence, ping->to}, {});
+    return ping != nullptr;
+  };
+  const Instant first = start + seconds(1);
+  swim.on_timer(first);
+  REQUIRE(probed(true));
+  swim.on_turn(first + milliseconds(600));
+  CHECK_FALSE(probed(true));
+  swim.on_turn(first + milliseconds(700));
+  CHECK(probed(true));
+  swim.on_turn(first + milliseconds(1'600));
+  CHECK_FALSE(probed(true));
+  swim.on_turn(first + milliseconds(1'700));
+  CHECK(probed(false));
+  swim.on_turn(first + milliseconds(2'900));
+  CHECK_FALSE(probed(false));
+  CHECK(swim.find(member(2).id)->record.status == Status::alive);
+}
+
 TEST_CASE("a relay answers with an ack when the target does and with a nack when it does not") {
   Swim swim = machine_knowing({2, 3});
   swim.step(start, member(2).id, member(2).address, PingRequest{77, member(3).id, member(3).address}, {});
