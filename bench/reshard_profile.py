@@ -7,8 +7,8 @@ usage: bench/reshard_profile.py [--server 9.1] [--module FILE]... [--turns 15]
   --module   the build to measure; several are compared in one run and named after their folders
   --turns    of 250 slots, at most 30
 
-`us`: what the client waits, the median of all turns; `ratio`: to the native turn beside it; `threads_us`, `sleeps`: of both servers
-together, by thread; `code_us`: that CPU time by whose code runs; `functions_us`: the module's that take most.
+`us`: what the client waits, the median of all turns; `ratio`: to the native turn beside it; `threads_us`, `sleeps`: of both
+servers, by thread; `code_us`: that CPU time by whose code runs; `functions_us`: the module's that take most.
 """
 import argparse
 import contextlib
