@@ -9,6 +9,7 @@ usage: bench/reshard_profile.py [--server 9.1] [--module FILE]... [--turns 15]
 
 `us`: what the client waits, the median of all turns; `ratio`: to the native turn beside it; `threads_us`, `sleeps`: of both
 servers, by thread; `code_us`: that CPU time by whose code runs; `functions_us`: the module's that take most.
+`stolen`: the seconds that a virtual machine waited for its host, in each second. Above 0.1 or so the figures tell of the host.
 """
 import argparse
 import contextlib
@@ -40,7 +41,9 @@ def turn(pair: Any) -> tuple[float, dict[str, thread_times.Spent]]:
 
 
 def profile(pairs: dict[str, Any], count: int) -> dict[str, Any]:
+    stolen, begun = thread_times.stolen_s(), time.monotonic()
     turns = [{kind: turn(pair) for kind, pair in pairs.items()} for _ in range(count)]
+    stolen = (thread_times.stolen_s() - stolen) / (time.monotonic() - begun)
     result = {}
     for kind, pair in pairs.items():
         seconds, spent = zip(*(one[kind] for one in turns))
@@ -58,7 +61,7 @@ def profile(pairs: dict[str, Any], count: int) -> dict[str, Any]:
             "code_us": {owner: round(us) for owner, us in samples.by_owner(shares, whole).items()},
             "functions_us": {function[:100]: round(share * whole) for share, function in own[:FUNCTIONS_SHOWN]},
         }
-    return result
+    return {"stolen": round(stolen, 2), "kinds": result}
 
 
 def main() -> None:
@@ -78,7 +81,7 @@ def main() -> None:
             for slot in range(TURN * (chosen.turns + 1)):
                 pair.write(slot, 10)
         result = profile(pairs, chosen.turns)
-    print(json.dumps({"bench": "reshard_profile", "server": chosen.server, "machine": machine(), "kinds": result}, indent=1))
+    print(json.dumps({"bench": "reshard_profile", "server": chosen.server, "machine": machine()} | result, indent=1))
 
 
 if __name__ == "__main__":

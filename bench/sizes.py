@@ -11,7 +11,7 @@ usage: bench/sizes.py [--server 9.1] [--rounds 3] [--times 1,10,100] [--only NAM
 
 Two primaries share the slots. Time is what the client waits. Memory is how much more than before the two processes had at their
 peak; of a megabyte or less it says nothing. `others` is the longest that a client of slots which stay where they are waited for a
-SET meanwhile, on either server.
+SET meanwhile, on either server. A row is marked if this machine is virtual and waited for its host a tenth of the time.
 """
 import argparse
 import json
@@ -25,6 +25,7 @@ import time
 
 from failover import machine
 from number_list import numbers
+from thread_times import stolen_s
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/cluster"))
 
@@ -274,13 +275,15 @@ def measure(version, native, name, size):
         for server in pair.cluster:
             pathlib.Path(f"/proc/{server.pid}/clear_refs").write_text("5")  # the peak counts from here
         others = pair.others()
-        begun_at = time.monotonic()
+        stolen, begun_at = stolen_s(), time.monotonic()
         for _ in steps:
             pass
         seconds = time.monotonic() - begun_at
+        stolen = stolen_s() - stolen
         waited = others()
         more = sum(max(0, memory_kb(server, "VmHWM") - kb) for server, kb in before.items())
-    return {"seconds": round(seconds, 4), "mb": round(more / 1024, 1), "others_ms": round(waited * 1_000, 1)}
+    figures = {"seconds": round(seconds, 4), "mb": round(more / 1024, 1), "others_ms": round(waited * 1_000, 1)}
+    return figures | {"stolen_s": round(stolen, 2)}
 
 
 def median(rounds):
@@ -305,7 +308,8 @@ def main():
             row["ratio"] = round(row["module"]["seconds"] / max(row["native"]["seconds"], 1e-4), 2)
             rows.append(row)
             cells = "".join("{seconds:11.3f}{mb:8.1f}{others_ms:11.1f}".format(**row[kind]) for kind in ("native", "module"))
-            print(f"{name:18}{size:12}{cells}{row['ratio']:7.2f}", flush=True)
+            busy = any(row[kind]["stolen_s"] > 0.02 + row[kind]["seconds"] / 10 for kind in ("native", "module"))
+            print(f"{name:18}{size:12}{cells}{row['ratio']:7.2f}{'  the host was busy' if busy else ''}", flush=True)
     if chosen.json:
         json.dump({"bench": "sizes", "server": chosen.server, "machine": machine(), "load_before": load, "rows": rows},
                   chosen.json, indent=2)  # fmt: skip

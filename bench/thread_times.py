@@ -1,6 +1,7 @@
 """What the kernel has counted of the threads of some processes: their CPU time, and how often they went to sleep."""
 import collections
 import dataclasses
+import os
 import pathlib
 
 
@@ -22,6 +23,11 @@ def so_far(processes: list[int]) -> ByThread:
             spent[name].seconds += int((task / "schedstat").read_text().split()[0]) / 1e9
             spent[name].sleeps += int(status["voluntary_ctxt_switches"])
     return spent
+
+
+def stolen_s() -> float:
+    """So long a virtual machine's processors have waited for their host. Where that grows, the machine is not quiet."""
+    return int(pathlib.Path("/proc/stat").read_text().split()[8]) / os.sysconf("SC_CLK_TCK")
 
 
 def since(before: ByThread, processes: list[int]) -> dict[str, Spent]:
