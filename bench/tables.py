@@ -29,6 +29,7 @@ REQUESTS = {
     "GET": "GET", "SET": "SET", "MSET": "MSET of 10 keys", "MULTI": "MULTI, SET, GET, EXEC", "BLPOP": "RPUSH, then BLPOP",
     "PUBLISH": "PUBLISH to nobody", "EVAL": "EVAL that reads a key",
 }  # fmt: skip
+OWNERS = {"kernel": "the kernel", "libraries": "libraries", "server": "the server's code", "module": "the module's code"}
 WAYS = {"plain": "native", "module": "valkey-swim", "confirmed": "valkey-swim, confirmed writes"}
 
 
@@ -92,10 +93,14 @@ def idle() -> str:
     def row(text: str, value: Callable[[dict], str]) -> list[str]:
         return [text, *(" / ".join(value(run[mode]) for run in runs) for mode in ("native", "module"))]
 
+    def code(owner: str) -> list[str]:
+        more = [[run[mode]["code"][owner] - run["standalone"]["code"][owner] for run in runs] for mode in ("native", "module")]
+        return [f"of these in {OWNERS[owner]}", *(" / ".join(f"{one:.3f}" for one in of_mode) for of_mode in more)]
+
     return table(
         [" / ".join(str(run["nodes"]) for run in runs) + " servers", "native", "valkey-swim"],
         row("CPU seconds a minute", lambda one: f"{one['cpu_s_per_minute']:.3f}"),
-        row("of these in the module's own thread", lambda one: f"{one['threads'].get('swim-node', 0):.2g}"),
+        *map(code, OWNERS),
         row("wake-ups a second, of all threads", lambda one: f"{sum(one['wakes_per_s'].values()):.0f}"),
     )
 
@@ -149,6 +154,7 @@ def servers():
 
 def sizes():
     largest = {row["operation"]: row for row in results("sizes")["rows"]}  # the last of each
+    del largest["reshard"]  # it has a table of its own
     rows = [
         [f"{spaced(row['size'])} {row['of']}"]
         + [f"{write(row['native'][key])}, {write(row['module'][key])}"
@@ -156,6 +162,16 @@ def sizes():
         for row in largest.values()
     ]  # fmt: skip
     return table(["size and job", "seconds", "others wait, ms", "memory, MB"], *rows)
+
+
+def reshard() -> str:
+    kinds = results("reshard_profile")["kinds"].values()
+    return table(
+        ["one slot of ten keys", "native", "valkey-swim"],
+        ["the client waits, ms", *(f"{one['us'] / 1000:.2f}" for one in kinds)],
+        *([f"CPU ms in {OWNERS[code]}", *(f"{one['code_us'][code] / 1000:.2f}" for one in kinds)] for code in OWNERS),
+        ["wake-ups of all threads", *(f"{sum(one['sleeps'].values()):.0f}" for one in kinds)],
+    )
 
 
 def sentinel() -> str:
@@ -180,7 +196,7 @@ def kills() -> str:
     return table(["lost at one moment", "valkey-swim", "native"], *rows)
 
 
-TABLES = (failover, kills, sentinel, commands, profile, servers, idle, confirmed, durability, sizes)
+TABLES = (failover, kills, sentinel, commands, profile, servers, idle, confirmed, durability, sizes, reshard)
 
 
 def main():
