@@ -28,7 +28,7 @@ options.add_argument("--idle", type=float, default=30, help="seconds that are me
 options.add_argument("--settle", type=float, default=15, help="seconds between forming and measuring")
 options.add_argument("--server", default="9.1")
 options.add_argument("--module", action="append", help="several are named after their folders")
-options.add_argument("--profile", action="store_true", help="as long again under perf: `code` has the CPU time by whose code runs")
+options.add_argument("--profile", action="store_true", help="as long again under perf: `code` has CPU time by whose code runs")
 
 PORT, PORTS_EACH = 7000, 500
 
