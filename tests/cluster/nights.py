@@ -22,16 +22,17 @@ from stepped_clock import SteppedClock
 from test_metrics import Metrics, name_of
 from test_status import status
 
-NOTICED_S, HELPS_S, CALM_S = 90, 60, 15
+NOTICED_S, HELPS_S, WAITS_S, CALM_S = 90, 60, 30, 15
 NIGHTS = {}  # by name
 
 
-def night(name, calm=False, lost_for_good=False, **options):
+def night(name, calm=False, lost_for_good=False, cause=None, **options):
     """Of a generator over (night, victim, others): before the servers start; then it causes the night; then it cleans up.
-    `calm`: nothing has to be done. `options`: of the network."""
+    `calm`: nothing has to be done. `cause`: status has to name it, and until then may tell of whatever comes of it.
+    `options`: of the network."""
 
     def add(what):
-        NIGHTS[name] = what, calm, lost_for_good, options
+        NIGHTS[name] = what, calm, lost_for_good, cause, options
         return what
 
     return add
@@ -145,14 +146,14 @@ def closed_port(night, victim, protocol, how):
     night.hands[words] = lambda: place.nft("flush chain inet faults arriving\n")
 
 
-@night("no UDP")
+@night("no UDP", cause="no-udp")
 def no_udp(night, victim, _):
     yield
     closed_port(night, victim, "udp", "drop")
     yield
 
 
-@night("no TCP")
+@night("no TCP", cause="no-tcp")
 def no_tcp(night, victim, _):
     yield
     closed_port(night, victim, "tcp", "reject with tcp reset")
@@ -228,7 +229,7 @@ def forgotten(night, victim, others):
 class Night:
     def __init__(self, name):
         self.name = name
-        self.what, self.calm, self.lost_for_good, options = NIGHTS[name]
+        self.what, self.calm, self.lost_for_good, self.cause, options = NIGHTS[name]
         self.network = Network(6, trace=False, **options)
         self.hands = {}  # what an advice or a log asks of somebody at the machine, and how it is done here
         self.spares = []  # functions that give a server outside of the cluster
@@ -268,13 +269,14 @@ class Night:
     def lasting_findings(self):
         """A failover, and votes that go to others, are over after a few seconds."""
         before = []
-        while (now := [(f["cause"], f["nodes"]) for f in self.findings()]) != before:
+        while (now := [(f["cause"], f["nodes"]) for f in self.findings()[:1]]) != before:
             before = now
             time.sleep(3)
         return self.findings() if now else []
 
     def trouble(self):
-        return status(self.asked) if self.lasting_findings() else None
+        first = self.lasting_findings()[:1]
+        return status(self.asked) if first and self.cause in (None, first[0]["cause"]) else None
 
     def calm_night(self):
         until, told = time.monotonic() + CALM_S, status(self.asked)
@@ -288,9 +290,12 @@ class Night:
         """One advice after the other, the worst first: each has to end what it is about."""
         while findings := self.lasting_findings():
             first = findings[0]
+            say(f"  {first['text']}: {first['remedy']}")
+            if self.waiting_helps(first["remedy"]):
+                self.done.append("looked again")
+                continue
             if first["remedy"] in self.done:
                 raise AssertionError(f"this did not help: {first}")
-            say(f"  {first['text']}: {first['remedy']}")
             self.done.append(first["remedy"])
             self.follow(first["remedy"])
 
@@ -298,6 +303,17 @@ class Night:
                 return cause not in [(f["cause"], f["nodes"]) for f in self.findings()]
 
             wait_until(over, f"it helps: {first}", HELPS_S)
+
+    def waiting_helps(self, advice):
+        """Who looks again finds nothing, or something else at the top: the cause may be named later than what comes of it."""
+        if "wait" not in advice and "look again" not in advice:
+            return False
+        try:
+            wait_until(lambda: advice not in [f["remedy"] for f in self.findings()[:1]], "waiting helps", WAITS_S)
+        except AssertionError:
+            say("  waiting did not help")
+            return False
+        return True
 
     def follow(self, advice):
         """What it says first; what it says for the case that servers are lost for good if they are."""
@@ -311,11 +327,6 @@ class Night:
                 if name_of(server) in found[1]:
                     self.start(server)
             return None
-        if "wait" in usual or "look again" in usual:
-            try:
-                return wait_until(lambda: advice not in [f["remedy"] for f in self.findings()], "waiting helps", HELPS_S / 3)
-            except AssertionError:
-                say("  waiting did not help")
         return self.run(usual)
 
     def by_hand(self, text):

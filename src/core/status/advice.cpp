@@ -180,6 +180,16 @@ std::string remedy_of_lost_replicas(const Cluster& cluster, const Shard& shard) 
   return (lost.empty() ? "" : start_again(list(lost, " or ")) + ", or ") + add_replica(cluster, shard);
 }
 
+// A witness that is silent is replaced. A server of the shard keeps its vote until it has failed, which one that hears nothing
+// and is heard may never do. Its closed port is named after two tries by TCP (provider/paths.hpp).
+std::string remedy_of_missing_vote(const Cluster& cluster, const Shard& shard) {
+  auto keep = missing_voters(cluster, shard);
+  std::erase_if(keep, [&](const Node* node) {
+    return node->failed() || std::ranges::find(shard.nodes, node->id, &Node::id) == shard.nodes.end();
+  });
+  return keep.empty() ? vote_moves : "look again in 30 s; if it stays so, " + start_again(list(keep));
+}
+
 std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   switch (finding.cause) {
@@ -199,7 +209,7 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
       return "add an empty server, which then votes: valkey-cli --cluster add-node <host:port> " +
              contact(cluster).address;
     case Cause::silent: return "it is busy, cut off, or runs an older version of the module";
-    default: return vote_moves;
+    default: return remedy_of_missing_vote(cluster, shard);
   }
 }
 

@@ -182,6 +182,21 @@ TEST_CASE("until a lost vote was given to another server, each of the other vote
   CHECK(about(0, Cause::too_few_voters).empty());
 }
 
+TEST_CASE("nobody is told to wait for the vote of a replica that is silent and has not failed") {
+  auto cluster = healthy();
+  auto& voters = cluster.shards[0].nodes[0].facts->voters;
+  const auto advice = [&] {
+    const auto verdict = judge(cluster);
+    REQUIRE(verdict.findings.size() == 1);
+    CHECK(verdict.findings[0].cause == Cause::too_few_voters);
+    return remedy(cluster, verdict.findings[0]);
+  };
+  voters[2].answers = false;  // the witness
+  CHECK(advice().starts_with("another server gets that vote"));
+  std::swap(voters[1].answers, voters[2].answers);
+  CHECK(advice().starts_with("look again in 30 s; if it stays so, start 10.0.0.11:6379 again"));
+}
+
 TEST_CASE("what is down comes first, with the reason") {
   auto cluster = healthy();
   SECTION("a shard whose servers are all gone") {
