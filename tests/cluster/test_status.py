@@ -234,6 +234,12 @@ def refused_writes(first, second):
         wait_until(lambda: first.ask("SET", "b", 1) == "OK", "what it names helps")
         wait_until(lambda: not refusal(), "status says so")
 
+    first.call("CONFIG", "SET", "maxclients", 1)
+    (told,) = wait_until(refusal, "status says that it has no room for clients")
+    check("refuses new clients" in told["text"], told)
+    first.call("CONFIG", "SET", "maxclients", 1000)
+    wait_until(lambda: not refusal(), "status says that it has room again")
+
 
 def who_may_ask(server):
     """By either name, everywhere, whoever may run CLUSTER INFO."""

@@ -274,11 +274,12 @@ bool Engine::takes_clients() const {
   return most == 0 || connected < most;
 }
 
-// The server is asked whether it would run one, and whether it has room for who would send it.
+// The server is asked whether it would run one, and whether it has room for who would send it. Of a dry run that
+// passes 8.0 gives no reply at all.
 std::string Engine::refusal() const {
   const Reply reply(api_, api_.Call(ctx_, "SET", "DMSEcc", "key", "value"));
-  if (!reply.failed()) return takes_clients() ? "" : "MAXCLIENTS";
-  const std::string_view error = reply.text();
+  const std::string_view error = reply.failed() ? reply.text() : "";
+  if (error.empty()) return takes_clients() ? "" : "MAXCLIENTS";
   return std::string(error.substr(0, error.find(' ')));
 }
 
