@@ -114,11 +114,12 @@ bool ClusterView::apply_value(const Key& key, const std::optional<std::string>& 
 
 bool ClusterView::apply_shard_value(const ShardSlotsKey& key, const std::optional<std::string>& value) {
   auto& claims = metas_[key.shard].claims;
-  const auto ranges = value ? parse_claimed(key.bucket, *value) : std::nullopt;
+  auto ranges = value ? parse_claimed(key.bucket, *value) : std::nullopt;
+  const bool readable = ranges.has_value() || !value;
   const auto [first, last] = bucket_range(key.bucket);
   auto joined =
       first == 0 ? std::vector<ClaimedRange>{} : claimed_in(claims, {0, static_cast<Slot>(first - 1)});
-  for (const auto& claimed : ranges.value_or(std::vector<ClaimedRange>{})) {
+  for (const auto& claimed : std::move(ranges).value_or(std::vector<ClaimedRange>{})) {
     for (std::uint32_t slot = claimed.range.first; slot <= claimed.range.last; ++slot)
       claims_seen_[slot] = std::max(claims_seen_[slot], claimed.claim);
     add_claimed(joined, claimed);
@@ -126,7 +127,7 @@ bool ClusterView::apply_shard_value(const ShardSlotsKey& key, const std::optiona
   for (const auto& claimed : claimed_in(claims, {static_cast<Slot>(last + 1), slot_count}))
     add_claimed(joined, claimed);
   claims = std::move(joined);
-  return ranges.has_value() || !value;
+  return readable;
 }
 
 const contract::Member* ClusterView::member(const NodeId& id) const {

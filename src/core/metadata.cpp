@@ -82,9 +82,8 @@ std::optional<std::pair<std::string_view, std::string_view>> id_and_rest(std::st
 std::optional<Key> parse_shard_key(const ShardId& shard, std::string_view rest) {
   if (rest == "primary") return ShardPrimaryKey{shard};
   if (rest == "epoch") return ShardEpochKey{shard};
-  constexpr std::string_view slots = "slots:";
-  if (rest.substr(0, slots.size()) != slots) return std::nullopt;
-  const auto bucket = parse_number(rest.substr(slots.size()), bucket_count - 1);
+  if (!rest.starts_with(shard_slots_name)) return std::nullopt;
+  const auto bucket = parse_number(rest.substr(shard_slots_name.size()), bucket_count - 1);
   if (!bucket) return std::nullopt;
   return ShardSlotsKey{shard, static_cast<std::uint16_t>(*bucket)};
 }

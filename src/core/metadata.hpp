@@ -80,6 +80,8 @@ struct NodeOffsetKey {
 };
 using Key = std::variant<NodeInfoKey, ShardPrimaryKey, ShardEpochKey, ShardSlotsKey, NodeOffsetKey>;
 
+constexpr std::string_view shard_slots_name = "slots:";  // between the shard and the bucket
+
 std::string key_text(const Key& key);
 std::optional<Key> parse_key(std::string_view text);
 // The part of the namespace that is Core's, understood by this version or not.

@@ -92,7 +92,7 @@ void publish_registers(Machine& m) {
   if (m.primary_here) {
     add_changed_slots(m, batch);
     delete_others(m, m.view.own_shard(), batch, [&](const std::string& key, std::string_view name) {
-      return name.starts_with("slots:") || desired.contains(key);
+      return name.starts_with(shard_slots_name) || desired.contains(key);
     });
   }
   if (batch.empty()) return;

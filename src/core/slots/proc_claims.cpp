@@ -80,6 +80,7 @@ SlotSet clear_promised(Machine& m, const ShardId& taker, const SlotSet& slots) {
   auto promised = slots_where(
       m, slots, [&](const SlotEntry& entry) { return is_handed_over(entry) && entry.peer == taker; });
   promised &= ~with_keys(m, promised) & ~m.gives.with_keys;
+  if (promised.none()) return {};
   SlotJob job;
   job.remove = promised & ~being_given_up(m);
   // What a shard may do once it has no slots must not wait.
