@@ -13,7 +13,6 @@ import argparse
 import contextlib
 import json
 import os
-import shutil
 import time
 
 import builds
@@ -92,8 +91,8 @@ def main():
     chosen = options.parse_args()
     if any(size < 6 or size % 2 or size > 400 for size in chosen.sizes):
         options.error("--sizes: half of the servers are primaries, at least three; at most 400 servers")
-    if chosen.profile and not shutil.which("perf"):
-        options.error("perf is not installed: it is in Debian's package linux-perf")
+    if chosen.profile:
+        samples.require_perf(options)
     kinds = builds.named(chosen.module, options)
     native.enter_namespace()
     from processes import new_folder

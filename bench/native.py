@@ -28,6 +28,7 @@ import sys
 import time
 
 from number_list import numbers
+from thread_times import so_far
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/cluster"))
 
@@ -77,10 +78,7 @@ def sent():
 
 
 def cpu_s(server):
-    spent = 0
-    for path in pathlib.Path(f"/proc/{server.pid}/task").glob("*/schedstat"):
-        spent += int(path.read_text().split()[0])
-    return spent / 1e9
+    return sum(thread.seconds for thread in so_far([server.pid]).values())
 
 
 def private_kb(server):

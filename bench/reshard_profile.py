@@ -14,7 +14,6 @@ servers, by thread; `code_us`: that CPU time by whose code runs; `functions_us`:
 import argparse
 import contextlib
 import json
-import shutil
 import statistics
 import time
 from typing import Any
@@ -72,11 +71,10 @@ def main() -> None:
     chosen = options.parse_args()
     if not 1 <= chosen.turns <= TURNS_MAX:
         options.error(f"--turns: from 1 to {TURNS_MAX}, then the source has no slots left")
-    if not shutil.which("perf"):
-        options.error("perf is not installed: it is in Debian's package linux-perf")
+    samples.require_perf(options)
     kinds = builds.named(chosen.module, options)
     with contextlib.ExitStack() as stack:
-        pairs = {kind: stack.enter_context(sizes.Primaries(chosen.server, not file, file)) for kind, file in kinds.items()}
+        pairs = {kind: stack.enter_context(sizes.Primaries(chosen.server, file)) for kind, file in kinds.items()}
         for pair in pairs.values():
             for slot in range(TURN * (chosen.turns + 1)):
                 pair.write(slot, 10)

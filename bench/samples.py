@@ -1,7 +1,9 @@
 """Where threads spend their time, by the samples of perf (Debian's package linux-perf)."""
+import argparse
 import collections
 import contextlib
 import pathlib
+import shutil
 import signal
 import subprocess
 import tempfile
@@ -9,6 +11,11 @@ from typing import ContextManager, Iterator
 
 Shares = dict[tuple[str, str], float]  # of (whose code, function); their sum is 1
 OWNERS = "server", "libraries", "kernel", "module"
+
+
+def require_perf(options: argparse.ArgumentParser) -> None:
+    if not shutil.which("perf"):
+        options.error("perf is not installed: it is in Debian's package linux-perf")
 
 
 def owner(library: str) -> str:

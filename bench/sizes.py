@@ -30,7 +30,7 @@ from thread_times import stolen_s
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/cluster"))
 
 from clusters import Cluster  # noqa: E402
-from expect import wait_until  # noqa: E402
+from expect import MODULE, wait_until  # noqa: E402
 from resp import encode, slot_of, tag_of  # noqa: E402
 from side_by_side import begun  # noqa: E402
 
@@ -42,13 +42,13 @@ MIGRATION_OVER = ("success", "failed", "cancelled")
 
 
 class Primaries:
-    """Two of one kind; they end with the block."""
+    """Two with that build of the module, or native ones; they end with the block."""
 
-    def __init__(self, version, native, module=None):
+    def __init__(self, version, module):
+        self.native = module is None
         self.cluster = Cluster(2, config=CONFIG, version=version)
         for server in self.cluster:
-            server.native, server.module = native, module or server.module
-        self.native = native
+            server.native, server.module = self.native, module or server.module
 
     def __enter__(self):
         self.cluster.start()
@@ -266,9 +266,9 @@ def memory_kb(server, name):
     return int(status.split(f"{name}:")[1].split()[0])
 
 
-def measure(version, native, name, size):
+def measure(version, module, name, size):
     """Seconds, peak MB beyond what was there before, and how long others waited, with new servers."""
-    with Primaries(version, native) as pair:
+    with Primaries(version, module) as pair:
         steps = OPERATIONS[name][0](pair, size)
         next(steps)
         before = {server: memory_kb(server, "VmRSS") for server in pair.cluster}
@@ -303,7 +303,7 @@ def main():
         for times in chosen.times:
             size = min(usual * times, 8_192) if name == "move-slots" else usual * times
             row = {"operation": name, "of": what, "size": size}
-            rounds = [[measure(chosen.server, native, name, size) for native in (True, False)] for _ in range(chosen.rounds)]
+            rounds = [[measure(chosen.server, module, name, size) for module in (None, MODULE)] for _ in range(chosen.rounds)]
             row["native"], row["module"] = (median(of_kind) for of_kind in zip(*rounds))
             row["ratio"] = round(row["module"]["seconds"] / max(row["native"]["seconds"], 1e-4), 2)
             rows.append(row)
