@@ -5,6 +5,7 @@
 usage: bench/tables.py [--write]
   --write   puts them into the page, each in the place of the table with the same head
 """
+import functools
 import json
 import pathlib
 import statistics
@@ -75,15 +76,16 @@ def commands():
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
 
 
-def profile() -> str:
+def profile(pipeline: int) -> str:
     def cell(row: dict) -> str:
         native, own = sum(row["native"].values()), row["module"]["module"]
         return f"{(sum(row['module'].values()) - own) / native:.2f} + {own / native:.2f}"
 
     rows: dict[str, list[str]] = {}
     for row in results("hot_profile")["rows"] + results("hot_profile_set")["rows"]:
-        rows.setdefault(row["command"], []).append(cell(row))
-    head = ["pipelined request", "8.0", "9.1", "8.0, a set", "9.1, a set"]
+        if row["pipeline"] == pipeline:
+            rows.setdefault(row["command"], []).append(cell(row))
+    head = ["request alone" if pipeline == 1 else "pipelined request", "8.0", "9.1", "8.0, a set", "9.1, a set"]
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
 
 
@@ -196,7 +198,8 @@ def kills() -> str:
     return table(["lost at one moment", "valkey-swim", "native"], *rows)
 
 
-TABLES = (failover, kills, sentinel, commands, profile, servers, idle, confirmed, durability, sizes, reshard)
+PROFILES = functools.partial(profile, 1), functools.partial(profile, 16)
+TABLES = (failover, kills, sentinel, commands, *PROFILES, servers, idle, confirmed, durability, sizes, reshard)
 
 
 def main():
