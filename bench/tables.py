@@ -5,7 +5,6 @@
 usage: bench/tables.py [--write]
   --write   puts them into the page, each in the place of the table with the same head
 """
-import functools
 import json
 import pathlib
 import statistics
@@ -87,6 +86,14 @@ def profile(pipeline: int) -> str:
             rows.setdefault(row["command"], []).append(cell(row))
     head = ["request alone" if pipeline == 1 else "pipelined request", "8.0", "9.1", "8.0, a set", "9.1, a set"]
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
+
+
+def alone() -> str:
+    return profile(1)
+
+
+def pipelined() -> str:
+    return profile(16)
 
 
 def idle() -> str:
@@ -198,8 +205,7 @@ def kills() -> str:
     return table(["lost at one moment", "valkey-swim", "native"], *rows)
 
 
-PROFILES = functools.partial(profile, 1), functools.partial(profile, 16)
-TABLES = (failover, kills, sentinel, commands, *PROFILES, servers, idle, confirmed, durability, sizes, reshard)
+TABLES = (failover, kills, sentinel, commands, alone, pipelined, servers, idle, confirmed, durability, sizes, reshard)
 
 
 def main():
