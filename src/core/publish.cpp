@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "base/mutation.hpp"
 #include "core/failover/standing.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
@@ -23,10 +24,15 @@ std::optional<ClaimNumber> published_claim(const Machine& m, Slot slot) {
   return state_owns(lingering.state) ? std::optional(lingering.claim) : std::nullopt;
 }
 
-std::vector<ClaimedRange> own_claims(const Machine& m) {
+// Slots that wait for their entry to be settled stay as they are `published`: one that comes back from a fence was never gone.
+std::vector<ClaimedRange> own_claims(const Machine& m, const std::vector<ClaimedRange>& published) {
   std::vector<ClaimedRange> claims;
   for (const auto& range : stretches(m.log.cuts() | m.lingering.claims.cuts() | cuts_of(m.claims.yielding))) {
-    if (const auto claim = published_claim(m, range.first)) add_claimed(claims, {range, *claim});
+    if (m.table.settling[range.first] && VSWIM_RULE(kept_slots)) {
+      for (const auto& claimed : claimed_in(published, range)) add_claimed(claims, claimed);
+    } else if (const auto claim = published_claim(m, range.first)) {
+      add_claimed(claims, {range, *claim});
+    }
   }
   return claims;
 }
@@ -36,7 +42,7 @@ void add_changed_slots(const Machine& m, contract::Batch& batch) {
   static const ShardMeta nothing;
   const auto* found = m.view.shard(m.view.own_shard());
   const auto& published = found != nullptr ? *found : nothing;
-  const auto claims = own_claims(m);
+  const auto claims = own_claims(m, published.claims);
   if (claims == published.claims) return;
   for (std::uint16_t bucket = 0; bucket < bucket_count; ++bucket) {
     const auto claimed = claimed_in(claims, bucket_range(bucket));

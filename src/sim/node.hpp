@@ -164,6 +164,7 @@ class Node {
   void submit(contract::Operation operation);
   void apply(const core::EngineAction& action);
   void tell_proposal(const contract::Operation& operation);
+  void tell_published(const contract::Operation& operation);
   struct ClientWrite {
     std::string key, value;
     Routed routed;

@@ -182,6 +182,7 @@ void Node::drain_core(Instant) {
   for (auto& operation : output.operations) {
     around_.oracle->mix(operation.index() * 77 + config_.index);
     tell_proposal(operation);
+    tell_published(operation);
     if (std::holds_alternative<contract::ReleaseLease>(operation)) lease_given_back_ = true;
     if (std::holds_alternative<contract::ResumeLease>(operation)) lease_given_back_ = false;
     submit(std::move(operation));
@@ -217,6 +218,17 @@ void Node::tell_proposal(const contract::Operation& operation) {
   if (holder && gone)
     around_.oracle->on_held_for_gone(around_.scheduler->now(), config_.index, *holder,
                                      known->second.revision.minor);
+}
+
+void Node::tell_published(const contract::Operation& operation) {
+  const auto* update = std::get_if<contract::UpdateGossip>(&operation);
+  if (update == nullptr || update->scope != contract::Scope::global) return;
+  for (const auto& write : update->batch) {
+    const auto known = global_registers_.find(write.key);
+    if (known == global_registers_.end()) continue;
+    around_.oracle->on_published(around_.scheduler->now(), config_.index, write, known->second.value,
+                                 core_->routing());
+  }
 }
 
 void Node::apply(const core::EngineAction& action) {

@@ -17,6 +17,7 @@
 #include "sim/checkers/failed_peers.hpp"
 #include "sim/checkers/gossip_reads.hpp"
 #include "sim/checkers/history.hpp"
+#include "sim/checkers/kept_slots.hpp"
 #include "sim/checkers/leader_leases.hpp"
 #include "sim/checkers/one_dealer.hpp"
 #include "sim/checkers/one_leader.hpp"
@@ -65,6 +66,7 @@ struct Oracle::Checkers {
   SlotOverlap slot_overlap{violations};
   DroppedSlots dropped_slots{violations};
   MovedSlots moved_slots{violations};
+  KeptSlots kept_slots{violations};
   PlannedHandovers planned_handovers{violations};
   ConfirmedWrites confirmed_writes{violations};
   SteadyPrimaries steady_primaries{violations};
@@ -306,6 +308,11 @@ void Oracle::on_namespace_shown(NodeIndex node) { commits.on_namespace(node); }
 
 void Oracle::on_sent(WorldTime now, NodeIndex node, std::string_view bytes) {
   checkers_->silence.on_sent(now, node, bytes);
+}
+
+void Oracle::on_published(WorldTime now, NodeIndex node, const contract::Write& write,
+                          const std::optional<std::string>& before, const core::RoutingTable& routing) {
+  checkers_->kept_slots.on_published(now, node, write, before, routing);
 }
 
 void Oracle::on_sync_given(WorldTime now, const CoreSeen& source, NodeIndex to) {

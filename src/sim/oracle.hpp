@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -61,6 +62,9 @@ class Oracle {
   // Core has worked; `core.shown` and `core.shard` are what it was told.
   void on_core(WorldTime now, const CoreSeen& core, const core::RoutingTable& routing,
                const core::EngineReport& report);
+  // Core writes a register of global gossip, which it knows as `before`.
+  void on_published(WorldTime now, NodeIndex node, const contract::Write& write,
+                    const std::optional<std::string>& before, const core::RoutingTable& routing);
   void on_sync_given(WorldTime now, const CoreSeen& source, NodeIndex to);
   void on_adopt(WorldTime now, NodeIndex node, const std::vector<core::Slot>& slots, const DataSet& data,
                 const std::vector<SourceSeen>& sources);

@@ -43,7 +43,8 @@ std::string add_range(const Machine& m, const std::string& from, const std::stri
 
 bool served_here(const Machine& m, const SlotSet& slots) {
   for (std::size_t slot = 0; slot < slot_count; ++slot) {
-    if (slots[slot] && !m.table.served[slot] && m.table.mode[slot] != SlotMode::fenced) return false;
+    const bool waits = m.table.settling[slot] || m.table.mode[slot] == SlotMode::fenced;
+    if (slots[slot] && !m.table.served[slot] && !waits) return false;
   }
   return true;
 }

@@ -51,6 +51,7 @@ constexpr Invariant invariants[] = {
      "confirmed_writes"},
     {"I26", "a primary whose lease has had no gap since it serves is not replaced as one that has left",
      "steady_primaries"},
+    {"I27", "a primary does not withdraw from gossip a slot that its shard keeps", "kept_slots"},
     {"history", "answers, order and reads agree with the committed log, in real time", "history"},
     {"answers", "every proposal is answered once", "answers"},
     {"disk", "what a node writes can be read", "seat_files"},

@@ -11,6 +11,7 @@
 #include "sim/checkers/dropped_slots.hpp"
 #include "sim/checkers/gossip_reads.hpp"
 #include "sim/checkers/history.hpp"
+#include "sim/checkers/kept_slots.hpp"
 #include "sim/checkers/one_dealer.hpp"
 #include "sim/checkers/planned_handovers.hpp"
 #include "sim/checkers/restarted_primaries.hpp"
@@ -413,6 +414,24 @@ TEST_CASE("I26 goes red when a primary that never lost its lease is held for gon
   SECTION("bad") { is_red = true; }
   checker.on_held_for_gone(now + milliseconds(2), cores[1], ids.a, cores);
   CHECK((is_red ? red(violations, "I26") : violations.empty()));
+}
+
+TEST_CASE("I27 goes red when a primary withdraws a slot that its shard keeps") {
+  const Ids ids;
+  Violations violations;
+  KeptSlots checker(violations);
+  core::RoutingTable routing;
+  routing.routes.emplace_back().shard = ids.shard;
+  routing.own_route = 0;
+  routing.primary_here = true;
+  routing.served[1] = true;
+  bool is_red = true;
+  SECTION("good: it has left") { is_red = false; }
+  SECTION("bad: it is served") { routing.served[0] = true; }
+  SECTION("bad: it waits to be settled") { routing.settling[0] = true; }
+  const contract::Write write{core::key_text(core::ShardSlotsKey{ids.shard, 0}), "1:1-1", std::nullopt};
+  checker.on_published(now, 0, write, "1:0-1", routing);
+  CHECK((is_red ? red(violations, "I27") : violations.empty()));
 }
 
 TEST_CASE("I25 goes red when a new primary lacks what was confirmed and lives on") {
