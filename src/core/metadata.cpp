@@ -102,7 +102,8 @@ std::string key_text(const Key& key) {
                                [](const ShardPrimaryKey& k) { return "shard:" + k.shard.hex() + ":primary"; },
                                [](const ShardEpochKey& k) { return "shard:" + k.shard.hex() + ":epoch"; },
                                [](const ShardSlotsKey& k) {
-                                 return "shard:" + k.shard.hex() + ":slots:" + std::to_string(k.bucket);
+                                 return "shard:" + k.shard.hex() + ":" + std::string(shard_slots_name) +
+                                        std::to_string(k.bucket);
                                },
                                [](const NodeOffsetKey& k) { return "node:" + k.node.hex() + ":offset"; }},
                     key);
