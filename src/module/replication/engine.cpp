@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "module/commands/rewriting.hpp"
+#include "module/server_api/answer.hpp"
 #include "module/server_api/databases.hpp"
 #include "module/server_api/numbers.hpp"
 
@@ -277,8 +278,8 @@ bool Engine::takes_clients() const {
 // The server is asked whether it would run one, and whether it has room for who would send it. Of a dry run that
 // passes 8.0 gives no reply at all.
 std::string Engine::refusal() const {
-  const Reply reply(api_, api_.Call(ctx_, "SET", "DMSEcc", "key", "value"));
-  const std::string_view error = reply.failed() ? reply.text() : "";
+  const Answer dry_run(api_, api_.Call(ctx_, "SET", "DMSEcc", "key", "value"));
+  const auto error = dry_run.error();
   if (error.empty()) return takes_clients() ? "" : "MAXCLIENTS";
   return std::string(error.substr(0, error.find(' ')));
 }
