@@ -22,7 +22,7 @@ from stepped_clock import SteppedClock
 from test_metrics import Metrics, name_of
 from test_status import status
 
-NOTICED_S, HELPS_S, WAITS_S, CALM_S = 90, 60, 30, 15
+NOTICED_S, HELPS_S, CALM_S = 90, 60, 15
 NIGHTS = {}  # by name
 
 
@@ -269,7 +269,7 @@ class Night:
     def lasting_findings(self):
         """A failover, and votes that go to others, are over after a few seconds."""
         before = []
-        while (now := [(f["cause"], f["nodes"]) for f in self.findings()[:1]]) != before:
+        while (now := [(f["cause"], f["nodes"]) for f in self.findings()]) != before:
             before = now
             time.sleep(3)
         return self.findings() if now else []
@@ -290,12 +290,9 @@ class Night:
         """One advice after the other, the worst first: each has to end what it is about."""
         while findings := self.lasting_findings():
             first = findings[0]
-            say(f"  {first['text']}: {first['remedy']}")
-            if self.waiting_helps(first["remedy"]):
-                self.done.append("looked again")
-                continue
             if first["remedy"] in self.done:
                 raise AssertionError(f"this did not help: {first}")
+            say(f"  {first['text']}: {first['remedy']}")
             self.done.append(first["remedy"])
             self.follow(first["remedy"])
 
@@ -304,17 +301,6 @@ class Night:
 
             wait_until(over, f"it helps: {first}", HELPS_S)
 
-    def waiting_helps(self, advice):
-        """Who looks again finds nothing, or something else at the top: the cause may be named later than what comes of it."""
-        if "wait" not in advice and "look again" not in advice:
-            return False
-        try:
-            wait_until(lambda: advice not in [f["remedy"] for f in self.findings()[:1]], "waiting helps", WAITS_S)
-        except AssertionError:
-            say("  waiting did not help")
-            return False
-        return True
-
     def follow(self, advice):
         """What it says first; what it says for the case that servers are lost for good if they are."""
         usual, _, otherwise = advice.partition("lost for good: ")
@@ -322,12 +308,23 @@ class Night:
             return self.run(otherwise)
         if self.by_hand(usual):
             return "valkey-cli" in usual and self.run(usual)
+        if (found := re.match(r"look again in (\d+) s", usual)) and self.waiting_helps(advice, int(found[1])):
+            return None
         if found := re.search(r"start ([^(]*) again", usual):
             for server in self.network:
                 if name_of(server) in found[1]:
                     self.start(server)
             return None
+        if ("wait" in usual or "look again" in usual) and self.waiting_helps(advice, HELPS_S / 3):
+            return None
         return self.run(usual)
+
+    def waiting_helps(self, advice, limit_s):
+        try:
+            return wait_until(lambda: advice not in [f["remedy"] for f in self.findings()], "waiting helps", limit_s)
+        except AssertionError:
+            say("  waiting did not help")
+            return False
 
     def by_hand(self, text):
         for words, do in self.hands.items():
