@@ -19,8 +19,10 @@ Duration LeaseTerms::lengthened(Duration d) const {
 
 Instant LeaseTerms::leader_deadline(Instant reached) const { return reached + shortened(ttl) - slack; }
 
+// An earlier lease under this D may have ended by the margins before it, and would begin again for a moment.
 Duration LeaseTerms::grant(Instant now, Instant deadline) const {
-  if (deadline <= now) return {};
+  const auto margins = ttl - shortened(ttl) + slack;
+  if (deadline <= now + margins) return {};
   return std::min(ttl, deadline - now);
 }
 

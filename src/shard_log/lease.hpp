@@ -18,7 +18,7 @@ struct LeaseTerms {
   Duration shortened(Duration d) const;                      // d(1-drift)
   Duration lengthened(Duration d) const;                     // d(1+drift)
   Instant leader_deadline(Instant reached) const;            // L2: reached + T(1-drift) - slack
-  Duration grant(Instant now, Instant deadline) const;       // L3: min(T, D - now); not positive: none
+  Duration grant(Instant now, Instant deadline) const;       // L3: min(T, D - now); zero close to D
   Instant member_deadline(Instant asked, Duration d) const;  // L3: asked + d(1-drift) - slack
   Instant held_until(Instant now, Duration d) const;         // L3: now + d(1+drift), on the leader's clock
 };

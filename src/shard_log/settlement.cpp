@@ -29,7 +29,7 @@ std::optional<Duration> ShardLog::State::grant(Instant now, const NodeId& node, 
   if (line.shown < required || (VSWIM_RULE(l4) && kept_waiting(now, office, line.shown, request.rank == 0)))
     return std::nullopt;
   const auto d = terms.grant(now, deadline(now));
-  if (d <= settings.slack) return std::nullopt;
+  if (d == Duration{}) return std::nullopt;
   office.table.granted(node, request.number, terms.held_until(now, d));  // rule L3: before the grant leaves
   report(node, false);
   return d;

@@ -157,6 +157,7 @@ def test_a_primary_without_its_lease_serves_nobody():
         server.stop()
     try:
         equal(ends_without_answer(listens), True, "a subscriber")
+        time.sleep(1)  # who gave its lease up after a stall takes it again, until the others' support has run out
         primary.disconnect()
         check(primary.role() in ("none", "slave"), "load balancers find no primary")
         codes = {"SET a 1": "READONLY", "EVAL return 0": "READONLY", "GET a": "MASTERDOWN", "SUBSCRIBE c": "MASTERDOWN"}

@@ -916,3 +916,27 @@ TEST_CASE("what is renewed in time is the same lease, and nothing else is") {
   seat.on_clock_gap(now);
   CHECK(turn({}) == another);
 }
+
+TEST_CASE("a leader that nobody answers loses its lease once, whenever its heartbeats come") {
+  Settings settings;
+  settings.lease_ttl = GENERATE(milliseconds(100), seconds(1), seconds(20));
+  constexpr std::int64_t phases = 200;  // a heartbeat has to fall into a thousandth of T
+  for (std::int64_t phase = 0; phase < phases; ++phase) {
+    CAPTURE(settings.lease_ttl.ms(), phase);
+    World world(7, 3, settings);
+    form(world, 3);
+    const auto leader = *world.leader();
+    world.run_for(settings.lease_ttl / 8 / phases * phase);
+    const auto last = world.propose(leader, {put("a", "1")});  // D counts from here
+    REQUIRE(world.run_until([&] { return world.outcome(leader, last).has_value(); }, settings.lease_ttl));
+    std::size_t begun = 0;
+    world.on_event = [&](std::size_t node, const Event& event) {
+      const auto* lease = std::get_if<LeaseUntil>(&event);
+      begun += node == leader && lease != nullptr && !lease->renewed ? 1 : 0;
+    };
+    world.part({leader});
+    world.run_for(settings.lease_ttl * 2);
+    REQUIRE(begun == 0);
+    REQUIRE_FALSE(world.leased(world.node(leader)));
+  }
+}
