@@ -159,7 +159,7 @@ void stand_aside(Machine& m, Ticket until) {
 void on_lease(Machine& m, const contract::Heartbeat& heartbeat) {
   if ((m.stands_aside() && VSWIM_RULE(l9)) || heir_of_own_shard(m)) return;
   const LeaseDeadline lease(heartbeat, m.lease.word);
-  if (lease == Instant{}) return;  // it has ended since: the word of that waits behind this one
+  if (m.now >= lease) return;  // it has ended since: the word of that waits behind this one
   // A renewal after a lapse is a lapse, also when nobody noticed it in between.
   const bool held = m.lease.until != Instant::long_ago();
   if (held && (m.now >= m.lease.until || !m.lease.deadline.renewed_by(heartbeat)))

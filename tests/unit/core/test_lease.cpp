@@ -1,6 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
 
+#include "core/core.hpp"
 #include "core/routing/fence_window.hpp"
 
 using namespace vswim;
@@ -73,4 +74,15 @@ TEST_CASE("a global reset leaves the lease alone", "[core]") {
   told.show(told.renew(1, Instant{1'000}));
   told.word.tell(contract::Reset{contract::Namespace::global, 1, {}, {}});
   CHECK(Instant{999} < told.table.lease_until);
+}
+
+TEST_CASE("a last renewal that has run out when Core hears of it is no second lapse", "[core]") {
+  const Instant start = Instant{} + seconds(100);
+  const SlotKeyCounts counts;
+  Core core(Settings{}, counts, start, Rng(1));
+  core.on_event(start, contract::Heartbeat{start + seconds(1), 1});
+  core.on_event(start + seconds(2), contract::Heartbeat{start + milliseconds(1'001), 1});
+  core.on_event(start + seconds(2), contract::ClusterDown{});
+  core.take_output();
+  CHECK(core.routing().lapses == 1);
 }
