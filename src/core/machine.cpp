@@ -110,8 +110,8 @@ std::string Machine::name_of(const NodeId& id) const {
   const auto endpoint = endpoint_of(view, settings, id);
   const auto* info = id == view.self() ? nullptr : view.info(id);
   std::string text = info != nullptr && !info->human_name.empty() ? info->human_name + " " : "";
-  if (!endpoint.ip.empty() || endpoint.port != 0)
-    text += endpoint.ip + ":" + std::to_string(endpoint.port) + " ";
+  const auto port = endpoint.client_port(false);
+  if (!endpoint.ip.empty() || port != 0) text += endpoint.ip + ":" + std::to_string(port) + " ";
   return text + "(" + id.hex().substr(0, 8) + ")";
 }
 

@@ -169,6 +169,9 @@ def test_tls_alone():
         for _, replica in pairs:
             restart_with_module(replica)
         wait_ready([replica for _, replica in pairs])
+        first, followers = pairs[0][1], {replica.port for _, replica in pairs}
+        equal({shard["follower"] for shard in follow(first)["shards"]}, {f"{HOST}:{port}" for port in followers}, "who follows")
+        wait_until(lambda: {entry[3][1] for entry in first.call("CLUSTER", "SLOTS")} == followers, "CLUSTER SLOTS names them")
         moved = str(pairs[0][1].ask("SET", keys[pairs[1][0]], 1))
         check(moved.endswith(f" {HOST}:{pairs[1][0].port}"), f"a redirect: {moved}")
         switch(cluster[0], "certificate verify failed", 3, "--tls")

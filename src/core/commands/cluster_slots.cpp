@@ -50,8 +50,7 @@ std::vector<NodeId> followers_of(const Machine& m, const Route& primary) {
   if (shard == shards.end()) return found;
   for (const auto& [id, member] : m.view.members()) {
     const auto endpoint = endpoint_of(m.view, m.settings, id);
-    const ServerAddress at{endpoint.ip, endpoint.port};
-    if (std::ranges::find(shard->followers, at, &OutsideFollower::at) != shard->followers.end())
+    if (std::ranges::any_of(shard->followers, [&](const auto& one) { return endpoint.is_at(one.at.text()); }))
       found.push_back(id);
   }
   return found;

@@ -20,7 +20,8 @@ bool same_place(const Machine& m, const contract::Member& a, const contract::Mem
   const auto* one = m.view.info(a.id);
   const auto* other = m.view.info(b.id);
   if (one == nullptr || other == nullptr || one->hostname != other->hostname) return false;
-  return one->hostname.empty() ? a.address == b.address : one->port == other->port;
+  if (one->hostname.empty()) return a.address == b.address;
+  return one->port == other->port && (one->port != 0 || one->tls_port == other->tls_port);
 }
 
 bool lives(const contract::Member& member) { return member.health == contract::Health::ok; }

@@ -21,9 +21,16 @@ const char* state_of(const Machine& m, const FollowReport& report) {
 // It is counted as a replica there still, for as long as cluster-node-timeout says.
 bool runs_here(const Machine& m, const std::string& address) {
   return std::ranges::any_of(m.view.members(), [&](const auto& member) {
-    const auto endpoint = endpoint_of(m.view, m.settings, member.first);
-    return ServerAddress{endpoint.ip, endpoint.port}.text() == address;
+    return endpoint_of(m.view, m.settings, member.first).is_at(address);
   });
+}
+
+// As its primary there says.
+std::uint64_t seconds_behind(const OutsideShard& shard, const Endpoint& follower) {
+  for (const auto& known : shard.followers) {
+    if (follower.is_at(known.at.text())) return known.seconds;
+  }
+  return 0;
 }
 
 }  // namespace
@@ -65,13 +72,11 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
       row.follower = endpoint.substr(0, endpoint.find(' '));
       row.linked = word.linked;
       row.behind = word.behind;
+      row.seconds = seconds_behind(shard, endpoint_of(m.view, m.settings, node));
       for (const auto& text : {word.trouble, word.obstacle}) {
         if (!text.empty()) lacks(text);
       }
     }
-    const auto follower =
-        std::ranges::find(shard.followers, row.follower, [](const auto& known) { return known.at.text(); });
-    if (follower != shard.followers.end()) row.seconds = follower->seconds;
     const auto name = row.primary + " (slots " + row.slots + ")";
     if (row.follower.empty()) {
       lacks("no server here follows " + name + ": restart one of its replicas with this module");

@@ -20,6 +20,10 @@ struct Endpoint {
   std::uint16_t client_port(bool tls) const {
     return tls && tls_port != 0 ? tls_port : port != 0 ? port : tls_port;
   }
+  // Other servers know it by either port.
+  bool is_at(const std::string& address) const {
+    return address == ServerAddress{ip, port}.text() || address == ServerAddress{ip, tls_port}.text();
+  }
 };
 
 Endpoint endpoint_of(const ClusterView& view, const Settings& settings, const NodeId& id);

@@ -250,6 +250,25 @@ TEST_CASE("a server has the place of a lost one when it came later and nobody el
   CHECK(look(60) == (name == "b.example"));
 }
 
+TEST_CASE("of servers that speak TLS alone, one on another port has nobody's place") {
+  const SlotKeyCounts counts;
+  Machine m(Settings{}, counts, Instant{} + seconds(1), Rng(1));
+  contract::MembershipChanged view{id_of<NodeId>(1), id_of<ShardId>(1), {}};
+  const std::uint16_t lost_port = 6379, new_port = GENERATE(6379, 6380);
+  for (const std::uint8_t number : {1, 2, 3}) {
+    NodeInfo info;
+    info.tls_port = number == 3 ? new_port : lost_port;
+    info.hostname = number == 1 ? "a.example" : "b.example";
+    m.view.apply(contract::Scope::global,
+                 {key_text(NodeInfoKey{id_of<NodeId>(number)}), node_info_text(info), {}});
+    const auto health = number == 2 ? contract::Health::fail : contract::Health::ok;
+    view.members.push_back({id_of<NodeId>(number), id_of<ShardId>(number), {}, health, {}, m.now});
+  }
+  m.view.set_membership(view);
+  note_links(m);
+  CHECK(successor_of(m, view.members[1]).has_value() == (new_port == lost_port));
+}
+
 TEST_CASE("a server that was there before has nobody's place") {
   const SlotKeyCounts counts;
   Machine m(Settings{}, counts, Instant{} + seconds(1), Rng(1));
