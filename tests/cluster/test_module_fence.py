@@ -85,7 +85,9 @@ def late_push(server, transaction):
 def late_write(server, transaction):
     """The write passes the filter in time and is executed after the lease: the process is stopped in between."""
     c, bystander = server.client(), server.client()
-    bystander("PING")
+    its_id = str(bystander("CLIENT", "ID"))
+    # The server learns a moment after the client that an I/O thread has written a reply.
+    wait_until(lambda: " obl=0 " in c("CLIENT", "LIST", "ID", its_id), 30)
     if transaction:
         c("MULTI")
         c("EVAL", LATE_SCRIPT, "1", "late", "1")

@@ -30,7 +30,8 @@ def formed(cluster, replicas):
 
 
 def kill(*servers):
-    """At one moment; their stand-ins."""
+    """At one moment; their stand-ins. A server is silent until its start is on its disk, and leaves none before."""
+    wait_until(lambda: all(server.fields("INFO", "swim")["swim_packets_out"] != "0" for server in servers), "they have spoken")
     before = [server.log().count(STANDS_IN) for server in servers]
     for number in (signal.SIGSTOP, signal.SIGKILL):
         for server in servers:
@@ -76,7 +77,7 @@ def test_it_makes_way():
             "when its file is moved": lambda: (state.rename(state.with_name("moved")), state.with_name("moved").rename(state)),
         }
         for why, way in ways.items():
-            commits(primary, 3)  # it has heard of the others again
+            commits(primary, 3)
             kill(witness)
             way()
             ends(witness, why)
