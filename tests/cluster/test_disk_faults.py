@@ -32,7 +32,7 @@ def write_to_the_log(this, network, until, what):
                 server.ask("CLUSTER", "SETSLOT", slot, "STABLE")
         return until()
 
-    wait_until(once, what, 60)
+    wait_until(once, what, 60, every_s=0.001)  # on a full disk the room that the file has set aside lasts for 700 turns
 
 
 def failed_disk_rounds(kind):
