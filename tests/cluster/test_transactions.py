@@ -118,8 +118,13 @@ a: FLUSHALL
 a: DBSIZE
 a: PUBLISH channel message
 a: ACL WHOAMI
-a: WAIT 0 0
 a: EXEC
+# Where there is no replica: natively one is counted if its report of each second has just come.
+b1: MULTI
+b1: SET %Bw 1
+b1: WAIT 1 0
+b1: EXEC
+b1: DEL %Bw
 a: MULTI
 a: SET %Ae 1
 a: READONLY
