@@ -189,8 +189,9 @@ void stop_serving(Machine& m) {
 void update_rights(Machine& m) {
   note_absence(m);
   if (m.is_replica_role()) m.was_elsewhere = true;
+  // The provider's word tells of an end before its event does, and not why.
   if (m.lease.until != Instant::long_ago() && !m.leased())
-    on_lease_lost(m, m.lease.until == Instant{} ? "it was taken back" : "ran out");
+    on_lease_lost(m, m.lease.until == Instant{} ? "ran out or was given up" : "ran out");
   const bool ending = m.end.phase == EndState::Phase::releasing || m.end.phase == EndState::Phase::done;
   bool may_serve = false;
   if (m.leased() && m.end.phase != EndState::Phase::done) {
