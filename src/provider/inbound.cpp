@@ -71,7 +71,7 @@ void Provider::State::on_packet(Instant now, const Address& from, wire::Packet& 
     return;
   }
   if (const auto* died = death_in(packet)) {  // what comes with it is a stand-in's
-    if (on_death(now, packet.header, *died)) on_shard_log(now, packet);
+    if (on_death(now, packet, *died)) on_shard_log(now, packet);
     return;
   }
   learn_own_address(now, packet.header.observed);

@@ -50,7 +50,8 @@ void Provider::State::choose_bystanders(const std::vector<swim::MemberView>& vie
   std::for_each(views.begin(), own, consider);
 }
 
-bool Provider::State::on_death(Instant now, const wire::Header& header, const wire::Died& died) {
+bool Provider::State::on_death(Instant now, const wire::Packet& packet, const wire::Died& died) {
+  const auto& header = packet.header;
   const auto& node = header.sender;
   if (!swim->find(node)) {
     ++counters.unknown_sender;
@@ -60,16 +61,17 @@ bool Provider::State::on_death(Instant now, const wire::Header& header, const wi
   view_dirty |= ended < header.life;  // a stand-in says it with every packet
   ended = std::max(ended, header.life);
   swim->confirm_dead(now, node, header.life);
-  tell_seat(now, header, died);
+  tell_seat(now, packet, died);
   return true;
 }
 
-void Provider::State::tell_seat(Instant now, const wire::Header& header, const wire::Died& died) {
-  const auto& node = header.sender;
+void Provider::State::tell_seat(Instant now, const wire::Packet& packet, const wire::Died& died) {
+  const auto& node = packet.header.sender;
   const auto seat = seats.find(died.shard);
   if (seat == seats.end()) return;
-  const StartNonce start{header.life.generation.value};
-  seat->second.on_death(now, {node, start, died.epoch, {died.round, node, died.seat}});
+  const StartNonce start{packet.header.life.generation.value};
+  const bool with_answers = !packet.small_log.empty() || !packet.shard_log.empty();
+  seat->second.on_death(now, {node, start, died.epoch, {died.round, node, died.seat}, with_answers});
 }
 
 bool Provider::State::has_died(const swim::MemberUpdate& member) const {

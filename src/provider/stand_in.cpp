@@ -34,7 +34,7 @@ std::unique_ptr<Provider> Provider::stand_in(const Settings& settings, std::stri
     error = "the state file is not that of the start which has died";
     return nullptr;
   }
-  state->tell_seat(now, header, *died);
+  state->tell_seat(now, words.packet, *died);
   state->stand_in_is_needed(now);
   state->note(NoteLevel::notice, "the server has died; its keeper votes in its place while others need that");
   state->pump(now);
@@ -52,7 +52,7 @@ void Provider::State::on_packet_as_stand_in(Instant now, const Address& peer, co
   sender.status = swim::Status::alive;
   sender.address = peer;
   if (address_of(sender.id) != peer) swim->merge(now, {&sender, 1}, true);
-  if (const auto* died = death_in(packet)) tell_seat(now, packet.header, *died);
+  if (const auto* died = death_in(packet)) tell_seat(now, packet, *died);
   on_shard_log(now, packet);
 }
 

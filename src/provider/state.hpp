@@ -345,8 +345,8 @@ struct Provider::State {
   // ---- last_words.cpp
   void prepare_last_words(bool new_view);  // without one they go to whom they went
   void choose_bystanders(const std::vector<swim::MemberView>& views);
-  bool on_death(Instant now, const wire::Header& header, const wire::Died& died);  // false: of a stranger
-  void tell_seat(Instant now, const wire::Header& header, const wire::Died& died);
+  bool on_death(Instant now, const wire::Packet& packet, const wire::Died& died);  // false: of a stranger
+  void tell_seat(Instant now, const wire::Packet& packet, const wire::Died& died);
   bool has_died(const swim::MemberUpdate& member) const;  // in this very life
 
   // ---- stand_in.cpp

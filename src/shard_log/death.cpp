@@ -19,8 +19,8 @@ void ShardLog::State::on_death(Instant now, const Death& death) {
   promise.outlive(ballot);
   fallen = std::max(fallen, ballot);
   if (leader_ballot != ballot || leading() != nullptr) return;
-  call_stand_ins();
-  if (heard_at == Instant::long_ago()) return;  // it is told more than once
+  if (!death.with_answers || !VSWIM_RULE(no_echo)) call_stand_ins();  // or each call brings the next
+  if (heard_at == Instant::long_ago()) return;                        // it is told more than once
   heard_at = Instant::long_ago();
   not_before = std::max(not_before, now);
   if (standing() != nullptr && !standing()->preparing) role = Follower{};

@@ -44,8 +44,9 @@ struct Voter {
 struct Death {
   NodeId node;
   StartNonce start;
-  Epoch epoch;    // of the configuration in which it led,
-  Ballot ballot;  // this one; round 0: none
+  Epoch epoch;                // of the configuration in which it led,
+  Ballot ballot;              // this one; round 0: none
+  bool with_answers = false;  // a stand-in says it with whatever it sends
 };
 
 struct Configuration {

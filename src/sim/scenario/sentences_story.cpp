@@ -135,6 +135,12 @@ std::vector<Sentence> about_the_story() {
        [](const Heard& h, const Words& w) -> Condition {
          return [letters = h.letters, kind = w[0]] { return letters->caught(kind) > 0; };
        }},
+      {"<kind> was caught at least <number> times",
+       [](const Heard& h, const Words& w) -> Condition {
+         return [letters = h.letters, kind = w[0], count = number_of(w[1])] {
+           return letters->caught(kind) >= count;
+         };
+       }},
       {"<number> writes are confirmed",
        [](const Heard& h, const Words& w) -> Condition {
          return [s = h.stage, count = number_of(w[0])] {
