@@ -6,10 +6,9 @@ namespace vswim::module {
 
 namespace {
 
-using core::Reply;
 using core::same_word;
 
-KeyringAnswer refuse(const std::string& reason) { return {Reply::error("ERR " + reason), false, ""}; }
+KeyringAnswer refuse(const std::string& reason) { return {core::Reply::error("ERR " + reason), false, ""}; }
 
 std::string named(const std::vector<NodeId>& nodes) {
   constexpr std::size_t named_max = 3;
@@ -28,23 +27,23 @@ const char* health_text(contract::Health health) {
   return "";
 }
 
-Reply list(const KeyringView& view) {
-  Reply::Array nodes;
+core::Reply list(const KeyringView& view) {
+  core::Reply::Array nodes;
   for (const auto& node : view.nodes()) {
-    Reply::Array installed;
-    for (const auto& id : node.keys.ids) installed.push_back(Reply::bulk(id.hex()));
-    Reply::Map map;
-    const auto add = [&](const char* name, Reply value) {
-      map.entries.emplace_back(Reply::bulk(name), std::move(value));
+    core::Reply::Array installed;
+    for (const auto& id : node.keys.ids) installed.push_back(core::Reply::bulk(id.hex()));
+    core::Reply::Map map;
+    const auto add = [&](const char* name, core::Reply value) {
+      map.entries.emplace_back(core::Reply::bulk(name), std::move(value));
     };
-    add("node", Reply::bulk(node.id.hex()));
-    add("address", Reply::bulk(node.address.has_ip() ? node.address.text() : ""));
-    add("health", Reply::bulk(health_text(node.health)));
-    add("in-use", Reply::bulk(node.keys.ids.empty() ? "" : node.keys.ids.front().hex()));
-    add("installed", Reply{std::move(installed)});
-    nodes.push_back(Reply{std::move(map)});
+    add("node", core::Reply::bulk(node.id.hex()));
+    add("address", core::Reply::bulk(node.address.has_ip() ? node.address.text() : ""));
+    add("health", core::Reply::bulk(health_text(node.health)));
+    add("in-use", core::Reply::bulk(node.keys.ids.empty() ? "" : node.keys.ids.front().hex()));
+    add("installed", core::Reply{std::move(installed)});
+    nodes.push_back(core::Reply{std::move(map)});
   }
-  return Reply{std::move(nodes)};
+  return core::Reply{std::move(nodes)};
 }
 
 KeyringAnswer install(Secrets& secrets, const std::function<SecretFile()>& read_file) {
@@ -57,12 +56,12 @@ KeyringAnswer install(Secrets& secrets, const std::function<SecretFile()>& read_
   std::string error;
   if (!secrets.install(*file.text, installed, error)) return refuse(error);
   std::string ids;
-  Reply::Array reply;
+  core::Reply::Array reply;
   for (const auto& id : installed) {
-    reply.push_back(Reply::bulk(id.hex()));
+    reply.push_back(core::Reply::bulk(id.hex()));
     ids += " " + id.hex();
   }
-  return {Reply{std::move(reply)}, !installed.empty(), ids.empty() ? "" : "keyring: installed" + ids};
+  return {core::Reply{std::move(reply)}, !installed.empty(), ids.empty() ? "" : "keyring: installed" + ids};
 }
 
 }  // namespace
@@ -96,7 +95,7 @@ KeyringAnswer keyring_command(const std::vector<std::string>& words, Secrets& se
                     ", which this node would not understand: use another one there first, or FORCE");
   }
   if (use ? !secrets.use(*id, error) : !secrets.remove(*id, error)) return refuse(error);
-  return {Reply::ok(), true, "keyring: key " + id->hex() + (use ? " is in use now" : " was removed")};
+  return {core::Reply::ok(), true, "keyring: key " + id->hex() + (use ? " is in use now" : " was removed")};
 }
 
 }  // namespace vswim::module

@@ -13,7 +13,7 @@ namespace {
 
 Event heartbeat(std::int64_t ns) { return Heartbeat{{ns}}; }
 Event membership(std::size_t members) { return MembershipChanged{{}, {}, std::vector<Member>(members)}; }
-Event gossip(Scope scope, const std::string& key, const std::string& value, std::uint64_t counter) {
+Event gossip_event(Scope scope, const std::string& key, const std::string& value, std::uint64_t counter) {
   return GossipUpdated{scope, {{key, value, {counter, 0, {}}}}};
 }
 Event completed(std::uint64_t ticket) { return Completed{{ticket}, Outcome::ok, "", std::nullopt}; }
@@ -57,10 +57,10 @@ TEST_CASE("a full queue keeps the newest view and the newest heartbeat, and ever
 
 TEST_CASE("a full queue merges gossip of one scope: the newest write of a key, and both batches whole") {
   EventQueue queue(2);
-  CHECK(queue.push(gossip(Scope::global, "a", "1", 1)));
-  CHECK(queue.push(gossip(Scope::shard, "a", "s", 1)));
-  CHECK(queue.push(gossip(Scope::global, "a", "2", 2)));
-  CHECK(queue.push(gossip(Scope::global, "b", "3", 1)));
+  CHECK(queue.push(gossip_event(Scope::global, "a", "1", 1)));
+  CHECK(queue.push(gossip_event(Scope::shard, "a", "s", 1)));
+  CHECK(queue.push(gossip_event(Scope::global, "a", "2", 2)));
+  CHECK(queue.push(gossip_event(Scope::global, "b", "3", 1)));
   const auto events = queue.take();
   REQUIRE(events.size() == 2);
   const auto& global = std::get<GossipUpdated>(events[0]);
@@ -73,9 +73,9 @@ TEST_CASE("a full queue merges gossip of one scope: the newest write of a key, a
 
 TEST_CASE("gossip is never merged across a reset of its namespace") {
   EventQueue queue(2);
-  CHECK(queue.push(gossip(Scope::global, "a", "old", 9)));
+  CHECK(queue.push(gossip_event(Scope::global, "a", "old", 9)));
   CHECK(queue.push(Reset{Namespace::global, 1, {}, {}}));
-  CHECK(queue.push(gossip(Scope::global, "a", "new", 1)));
+  CHECK(queue.push(gossip_event(Scope::global, "a", "new", 1)));
   const auto events = queue.take();
   REQUIRE(events.size() == 3);
   CHECK(std::get<GossipUpdated>(events[0]).registers[0].value == "old");
