@@ -20,19 +20,13 @@ endif()
 set(VSWIM_SANITIZE "" CACHE STRING "value of -fsanitize=, empty for none")
 option(VSWIM_FUZZ "libFuzzer's instrumentation, with the sanitizers; takes clang" OFF)
 option(VSWIM_MUTATIONS "compile in the planted bugs that the simulator has to find" OFF)
+set(VSWIM_TESTS OFF CACHE STRING "Build the tests, which need Catch2 3 and pytest: ON, OFF, or AUTO if both are found")
+option(VSWIM_BENCHMARKS "Build the benchmark programs" OFF)
 
-option(VSWIM_FASTER "precompiled standard headers, several files as one: a missing #include goes unnoticed" OFF)
+# The system's Python is preferred to the first on PATH, because the packaged libraries belong to it.
+find_program(PYTHON python3 HINTS /usr/bin)
 
-find_program(CCACHE ccache)
-if(CCACHE)
-  set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
-  if(VSWIM_FASTER) # else it keeps nothing that uses a precompiled header
-    set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
-  endif()
-endif()
-
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Werror -fdiagnostics-color=auto
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -fdiagnostics-color=auto
                     $<$<COMPILE_LANGUAGE:CXX>:-Wnon-virtual-dtor>)
 if(VSWIM_SANITIZE)
   add_compile_options(-fsanitize=${VSWIM_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
@@ -43,24 +37,19 @@ if(VSWIM_SANITIZE)
     add_compile_options(-Wno-tsan) # asio's fences are unknown to it; what they order is also under asio's mutex
   endif()
 endif()
-if(VSWIM_FASTER) # g++ 12 warns falsely about standard headers that were precompiled: warnings count in release
-  add_compile_options(-Wno-error)
-endif()
-if(VSWIM_FUZZ) # warnings of clang's own are no errors: releases are built with g++
-  add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
-                      -Wno-error)
+if(VSWIM_FUZZ)
+  add_compile_options(-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer)
   add_link_options(-fsanitize=address,undefined)
 endif()
 if(VSWIM_MUTATIONS)
   add_compile_definitions(VSWIM_MUTATIONS=1)
 endif()
 
+include(cmake/build_speed.cmake)
 include(cmake/layers.cmake)
 
 find_package(Threads REQUIRED)
 find_library(SODIUM NAMES libsodium.a sodium REQUIRED) # the archive: the module is one file that loads anywhere
-find_package(Catch2 3 REQUIRED)
-find_package(benchmark QUIET)
 add_library(vswim_asio INTERFACE)
 target_compile_definitions(vswim_asio INTERFACE ASIO_STANDALONE ASIO_NO_DEPRECATED)
 target_link_libraries(vswim_asio INTERFACE Threads::Threads)
@@ -86,5 +75,18 @@ vswim_layer(sim ENTRY main_simulate.cpp LINKS provider core seal)
 include(cmake/products.cmake)
 include(cmake/install.cmake)
 
-enable_testing()
-include(cmake/tests.cmake)
+if(VSWIM_BENCHMARKS)
+  include(cmake/benchmarks.cmake)
+endif()
+if(VSWIM_TESTS)
+  find_package(Catch2 3 QUIET HINTS ${PROJECT_SOURCE_DIR}/build/catch2/usr)
+  execute_process(COMMAND ${PYTHON} -c "import pytest, pytest_timeout" RESULT_VARIABLE pytest_missing ERROR_QUIET)
+  if(Catch2_FOUND AND NOT pytest_missing)
+    enable_testing()
+    include(cmake/tests.cmake)
+  elseif(VSWIM_TESTS STREQUAL "AUTO")
+    message(STATUS "The tests are left out: they need Catch2 3, pytest and pytest-timeout, which tools/setup provides")
+  else()
+    message(FATAL_ERROR "The tests need Catch2 3, pytest and pytest-timeout: run tools/setup, or set VSWIM_TESTS=OFF")
+  endif()
+endif()

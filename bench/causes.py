@@ -114,6 +114,12 @@ def terminate(cluster, victims, slots):
         victim.terminate()
 
 
+def fail_over(cluster, victims, slots):
+    for primary, replicas, _ in cluster.shards():
+        if primary in victims:
+            replicas[0].call("CLUSTER", "FAILOVER")
+
+
 def stop(cluster, victims, slots):
     for victim in victims:
         victim.stop()
@@ -194,6 +200,7 @@ CAUSES = {
     "oom": Cause("out of memory in a cgroup", run_out_of_memory, restart_with_memory, Confined),
     "crash": Cause("a segmentation fault", crash),
     "term": Cause("SIGTERM", terminate),
+    "planned": Cause("CLUSTER FAILOVER at its replica", fail_over, mend=lambda cluster, victims: None),
     "stop": Cause("SIGSTOP", stop),
     "isolate": Cause("cut off from everybody", isolate, heal, quiet_network),
     "power": Cause("its machine loses power", lose_power, restore_power, quiet_network),

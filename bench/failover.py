@@ -3,7 +3,7 @@
 one loss after another under writers. Prints JSON; progress goes to stderr.
 
 usage: bench/failover.py [--count 10] [--native [--node-timeouts 15000,5000,2000] [--native-count 3]] [--only-native]
-                         [--server 8.0|8.1|9.1] [--replicas 1] [--heap-mb 0] [--patience-ms 50,5000] [--causes kill,...]
+                         [--server 8.0|8.1|9.0|9.1] [--replicas 1] [--heap-mb 0] [--patience-ms 50,5000] [--causes kill,...]
   --native       also measures native cluster mode on the same machine, in the same run, once for each node timeout (ms)
   --adaptive-lease  with swim.adaptive-lease; each loss comes 15 s after the one before was mended
   --heap-mb      so much more memory that a primary has when it is lost
@@ -26,7 +26,7 @@ from causes import CAUSES, Skipped, wait_until
 from expect import check
 from number_list import numbers
 from resp import tag_of
-from test_failover import new_primary
+from clusters import new_primary
 from writer import ClusterClient, Writer, missing_keys
 
 LIMIT_S = 60  # no failover takes longer: native cluster mode needs its node timeout and some seconds

@@ -3,7 +3,7 @@
 under a writer, and every step is timed by what the servers then say to each other. Prints JSON; progress goes to stderr.
 Needs root, for a network namespace of its own.
 
-usage: bench/failover_steps.py [--count 30] [--server 8.0|8.1|9.1] > bench/results/failover_steps.json
+usage: bench/failover_steps.py [--count 30] [--server 8.0|8.1|9.0|9.1] > bench/results/failover_steps.json
 
 Times are milliseconds since the kill. Beside each step, in the same run, its floor: so many one-way datagrams and fdatasyncs of
 the folder that the servers write to, which it cannot do without.
@@ -24,7 +24,7 @@ from bus_capture import Capture
 from causes import Cluster, wait_until
 from failover import ShardWriter, machine, percentile
 from network import enter_hub
-from test_failover import new_primary
+from clusters import new_primary
 
 WATCH_S = 1.0
 PACE_S = 0.002  # of the questions to the other nodes

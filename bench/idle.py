@@ -4,7 +4,7 @@ clusters stand beside each other and are measured at the same time, so that othe
 of the servers are primaries with a replica each, all settings are the defaults. Prints JSON; progress goes to stderr. Needs
 root and nft, as bench/native.py does, whose instruments these are.
 
-usage: bench/idle.py [--sizes 6,30] [--idle 30] [--settle 15] [--server 9.1|8.1|8.0] [--module FILE]... [--profile]
+usage: bench/idle.py [--sizes 6,30] [--idle 30] [--settle 15] [--server 9.1|9.0|8.1|8.0] [--module FILE]... [--profile]
 
 `cpu_s_per_minute`: of one node and minute, above that of a standalone server; `threads`: the same by thread, as the kernel
 names them, without anything taken off; `wakes_per_s`: how often they went to sleep.

@@ -4,7 +4,7 @@ their own; first all native, then all with the module, of the same version, form
 progress goes to stderr. Needs root and nft.
 
 usage: bench/native.py [--sizes 30,60,100] [--idle 30] [--settle 15] [--kills 3] [--node-timeouts 15000,2000]
-                       [--server 9.1|8.1|8.0] [--only native|module]
+                       [--server 9.1|9.0|8.1|8.0] [--only native|module]
 
 One instrument for both: nftables counters where packets leave (the loopback has one sender for each packet). The bus is
 whatever comes from or goes to a bus port, TCP or UDP; bytes are those of IP packets with their headers, acknowledgements

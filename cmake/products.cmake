@@ -1,4 +1,4 @@
-# What is built from the layers: the module, the provider as a C library, the simulator's program, the benchmarks.
+# What is built from the layers: the module, the provider as a C library, the simulator's program.
 
 file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/module.map CONTENT
      "{ global: ValkeyModule_OnLoad; ValkeyModule_OnUnload; vswim_*; valkey_swim_*; local: *; };\n")
@@ -33,38 +33,7 @@ vswim_shared(valkey_swim module.map module runtime)
 target_link_options(valkey_swim PRIVATE -Wl,-z,nodelete) # the server closes it before its process ends (src/module/entry.cpp)
 vswim_shared(valkey_swim_provider provider.map runtime)
 
-# For tests: the module one minor version on. Its objects come before the archives that hold the same names.
-file(GLOB_RECURSE next_minor_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/*.cpp)
-foreach(source IN LISTS next_minor_sources)
-  file(STRINGS ${source} differs REGEX "#include \"base/next_minor.hpp\"")
-  if(NOT differs)
-    list(REMOVE_ITEM next_minor_sources ${source})
-  endif()
-endforeach()
-add_library(vswim_next_minor OBJECT ${next_minor_sources})
-target_compile_definitions(vswim_next_minor PRIVATE VSWIM_NEXT_MINOR=1)
-target_link_libraries(vswim_next_minor PUBLIC vswim_wire vswim_core)
-vswim_faster(vswim_next_minor)
-vswim_shared(valkey_swim_next module.map module runtime)
-target_link_options(valkey_swim_next PRIVATE -Wl,-z,nodelete)
-target_sources(valkey_swim_next PRIVATE $<TARGET_OBJECTS:vswim_next_minor>)
-
-if(EXISTS ${PROJECT_SOURCE_DIR}/src/sim/main_simulate.cpp)
-  vswim_program(simulate ${PROJECT_SOURCE_DIR}/src/sim/main_simulate.cpp LINKS vswim_sim)
+vswim_program(simulate ${PROJECT_SOURCE_DIR}/src/sim/main_simulate.cpp LINKS vswim_sim)
+if(NOT VSWIM_TESTS)
+  set_target_properties(simulate PROPERTIES EXCLUDE_FROM_ALL ON)
 endif()
-
-# bench/<name>.cpp -> program bench_<name>; one that includes Google Benchmark is left out where that is missing.
-file(GLOB benches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/bench/*.cpp)
-foreach(bench IN LISTS benches)
-  get_filename_component(name ${bench} NAME_WE)
-  file(STRINGS ${bench} wants_library REGEX "#include <benchmark/")
-  set(library)
-  if(wants_library)
-    if(NOT benchmark_FOUND)
-      message(STATUS "bench_${name}: left out, no Google Benchmark")
-      continue()
-    endif()
-    set(library benchmark::benchmark)
-  endif()
-  vswim_program(bench_${name} ${bench} LINKS vswim_sim vswim_runtime ${library})
-endforeach()

@@ -204,6 +204,18 @@ class Cluster:
             wait_until(lambda: server.ask("SAVE") == "OK", f"{server} saves", limit_s)
 
 
+def new_primary(cluster, slots, old):
+    """The server that serves these slots now, once everybody who runs says so."""
+
+    def agreed():
+        owners = set()
+        for server in cluster.running():
+            owners |= {n.port for n in server.nodes().values() if n.ranges and not n.failed and slots[0] in n.slots()}
+        return len(owners) == 1 and owners != {old.port} and owners
+
+    return cluster.by_port(wait_until(agreed, f"a new primary for {old}'s slots", 60).pop())
+
+
 def survives_a_loss(server):
     """Its primary may die now (natively nobody says)."""
     return server.cluster_info().get("swim_automatic_failover", "yes") == "yes"

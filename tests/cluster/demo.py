@@ -6,6 +6,7 @@ import shlex
 import sys
 import time
 
+from clusters import new_primary
 from harness import (
     HOST, MODULE, NATIVE, VERSION, Cluster, Skipped, Writer, check, equal, load_keys, missing_keys, new_folder,
     print_logs, say, wait_until,
@@ -13,7 +14,6 @@ from harness import (
 from library_writers import through_a_kill, writing
 from processes import let_live
 from sentinels import CONFIRMED, NAME, WatchedSet
-from test_failover import new_primary
 
 KEYS = 10_000
 KEEP_RUNNING = "--keep" in sys.argv[1:]

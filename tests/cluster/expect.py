@@ -2,14 +2,16 @@
 import os
 import pathlib
 import time
+import unittest
 
 from resp import RespError
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-MODULE = pathlib.Path(os.environ.get("VSWIM_MODULE", ROOT / "build/release/libvalkey_swim.so"))
+MODULE = pathlib.Path(os.environ.get("VSWIM_MODULE", ROOT / "build/release/libvalkey_swim.so")).absolute()
 SERVERS = pathlib.Path(os.environ.get("VSWIM_SERVERS", ROOT / "build/servers"))
 NODE_MODULES = pathlib.Path(os.environ.get("VSWIM_NODE_MODULES", ROOT / "build/node/node_modules"))
 VERSION = os.environ.get("VSWIM_SERVER_VERSION", "8.0")
+PROGRAMS = ROOT / "build/programs/usr"  # HAProxy and the exporter, as tools/setup unpacks them
 NATIVE = os.environ.get("VSWIM_NATIVE", "") not in ("", "0")
 KEEP = os.environ.get("VSWIM_KEEP", "") not in ("", "0")
 PRELOAD = os.environ.get("VSWIM_PRELOAD", "")
@@ -23,7 +25,7 @@ def say(text):
     print(f"[{time.monotonic() - started_at:7.2f}] {text}", flush=True)
 
 
-class Skipped(Exception):
+class Skipped(unittest.SkipTest):
     """This test cannot run here; the reason is its text."""
 
 

@@ -3,7 +3,8 @@
 Environment:
   VSWIM_MODULE          the module (default build/release/libvalkey_swim.so)
   VSWIM_SERVERS         folder of the servers by version (default build/servers)
-  VSWIM_SERVER_VERSION  8.0 (default), 8.1 or 9.1
+  VSWIM_SERVER_VERSION  8.0 (default), 8.1, 9.0 or 9.1
+  VSWIM_SEED            the default of --seed, which is otherwise random
   VSWIM_NATIVE=1        native cluster mode instead of the module: the same scenarios, to compare
   VSWIM_KEEP=1          leave the servers' folders (logs, state files) behind
   VSWIM_LIMIT_FACTOR    stretches every limit
@@ -11,11 +12,10 @@ Environment:
                         then says in a server's log fails the test
 What tests import comes from here; it lives in expect, processes, servers, clusters, resp and writer.
 """
+import itertools
+import pathlib
 import re
 import sys
-import threading
-import time
-import traceback
 
 from clusters import Cluster  # noqa: F401
 from expect import (  # noqa: F401
@@ -27,12 +27,16 @@ from servers import Node, Server, cli, servers_of_this_test
 from writer import ClusterClient, Writer, load_keys, missing_keys  # noqa: F401
 
 
-def print_logs():
+def server_logs():
+    lines = []
     for server in servers_of_this_test:
         state = "running" if server.alive() else f"ended {server.process.returncode if server.process else '-'}"
-        print(f"---- {server} {state}: the last lines of its log")
-        print(server.log_tail(40))
-    sys.stdout.flush()
+        lines += [f"---- {server} {state}: the last lines of its log", server.log_tail(40)]
+    return "\n".join(lines)
+
+
+def print_logs():
+    print(server_logs(), flush=True)
 
 
 def check_sanitizers():
@@ -43,49 +47,17 @@ def check_sanitizers():
         check(not found, f"{server}: {found and found.group(0)}")
 
 
-def end_servers():
-    for server in [s for s in servers_of_this_test if not s.shared]:
+def end_servers(shared_too=False):
+    for server in [s for s in servers_of_this_test if shared_too or not s.shared]:
         server.lose()
         servers_of_this_test.remove(server)
 
 
-def say_where_it_waits():
-    """Each minute, for who reads why it was ended for taking too long; of clients there are too many. Not by faulthandler: it reads
-    the frames of threads that run on, and may crash."""
-    while True:
-        time.sleep(60)
-        names = {thread.ident: thread.name for thread in threading.enumerate()}
-        for ident, frame in sys._current_frames().items():
-            if ident != threading.get_ident() and names.get(ident) != "client":
-                say(f"{names.get(ident)} is here:\n" + "".join(traceback.format_stack(frame)))
+def main():
+    """Runs the calling script with pytest. Leading words select tests by regular expression; the rest goes to pytest."""
+    import pytest  # The demo uses the harness without it.
 
-
-def main(*tests):
-    """Runs these functions (or those whose names the command line gives), prints the count, exits 0, 1 or 77."""
-    wanted = sys.argv[1:]
-    threading.Thread(target=say_where_it_waits, daemon=True).start()
-    passed = failed = skipped = 0
-    for test in tests:
-        if wanted and not any(re.search(w, test.__name__) for w in wanted):
-            continue
-        say(f"{test.__name__} ({'native' if NATIVE else 'module'}, {VERSION})")
-        began = time.monotonic()
-        try:
-            test()
-            check_sanitizers()
-            passed += 1
-            say(f"ok {test.__name__} ({time.monotonic() - began:.1f} s)")
-        except Skipped as reason:
-            skipped += 1
-            say(f"skipped {test.__name__}: {reason}")
-        except Exception:  # noqa: BLE001 - every failure is reported the same way
-            failed += 1
-            traceback.print_exc(file=sys.stdout)
-            print_logs()
-            say(f"FAILED {test.__name__} ({time.monotonic() - began:.1f} s)")
-        finally:
-            end_servers()
-    if skipped:
-        print(f"{skipped} skipped")
-    print(f"{passed} passed, {failed} failed", flush=True)
-    sys.exit(1 if failed else 77 if passed == 0 and skipped else 0)
+    script = sys.modules["__main__"]
+    sys.modules[pathlib.Path(script.__file__).stem] = script  # A second import would miss the options that it has consumed.
+    names = list(itertools.takewhile(lambda word: not word.startswith("-"), sys.argv[1:]))
+    sys.exit(pytest.main([script.__file__, "-sv", *(f"--match={name}" for name in names), *sys.argv[1 + len(names):]]))

@@ -2,25 +2,19 @@
 primaries are killed. How the slots move, and what clients may see of it, is the test's."""
 import argparse
 import random
-import sys
 import time
 
 from clusters import Cluster
 from expect import check, equal, say, wait_until
 from load import Counter, LoadClient
 from resp import RespError, slot_of, tag_of
+from rounds import ROUNDS, SEED, option
 
 CLIENTS = 16
 
 
 def options(rounds, slots):
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--rounds", type=int, default=rounds)
-    parser.add_argument("--slots", type=int, default=slots)
-    parser.add_argument("--seed", type=int, default=None)
-    found, rest = parser.parse_known_args()
-    sys.argv[1:] = rest
-    return found
+    return argparse.Namespace(rounds=ROUNDS or rounds, slots=option("slots", slots), seed=SEED)
 
 
 class Shards:
@@ -103,9 +97,8 @@ def keys_elsewhere(cluster, primary, slots):
 
 def play(given, make_moves, slots_with_keys, judge):
     """`make_moves(shards, slots, source, target)` is a thread that moves them; `judge(total)` checks what clients saw."""
-    seed = given.seed if given.seed is not None else random.randrange(10**6)
-    say(f"--seed {seed} --rounds {given.rounds} --slots {given.slots}")
-    rng = random.Random(seed)
+    say(f"--seed {given.seed} --rounds {given.rounds} --slots {given.slots}")
+    rng = random.Random(given.seed)
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
         shards = Shards(cluster)

@@ -1,5 +1,7 @@
 """What the tests of faults have in common: a network of servers, load on one of its shards while something goes wrong
 there, and the judgement of each round. Command line: --rounds N, --seed N, beside the names of tests."""
+import argparse
+import os
 import random
 import statistics
 import sys
@@ -15,15 +17,13 @@ SLOTS_PER_REGISTER = 97
 
 def option(name, default):
     """--name value, taken off the command line."""
-    if f"--{name}" not in sys.argv:
-        return default
-    at = sys.argv.index(f"--{name}")
-    value = sys.argv[at + 1]
-    del sys.argv[at : at + 2]
-    return int(value)
+    parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument(f"--{name}", type=int, default=default, dest="value")
+    found, sys.argv[1:] = parser.parse_known_args()
+    return found.value
 
 
-SEED = option("seed", random.randrange(1 << 30))
+SEED = option("seed", os.environ.get("VSWIM_SEED") or random.randrange(1 << 30))
 ROUNDS = option("rounds", 0)
 
 

@@ -16,8 +16,8 @@ import time
 
 from clusters import Cluster
 from expect import say, wait_until
-from module_server import Client, ReplyError
 from resp import tag_of
+from resp3 import Client, ReplyError
 
 SLOT_A, SLOT_C, SLOT_B = 100, 101, 10000
 CLOSED, SILENT = "(closed)", "(no reply)"

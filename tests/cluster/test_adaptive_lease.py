@@ -4,11 +4,15 @@ and a stall makes them long again. How soon is for the scenarios `short_lease*` 
 import random
 import time
 
-from harness import NATIVE, Skipped, check, main, say, wait_until
-from network import Network
-from rounds import SEED, Round
+import pytest
 
-LEASE_MS = 1500
+from harness import check, main, say, wait_until
+from network import Network
+from rounds import SEED, Round, Tally
+
+pytestmark = [pytest.mark.module_only("natively there are no leases"), pytest.mark.namespaces]
+
+LEASE_MS = 5000  # It shortens while delays stay below a seventh of this, which holds on a busy machine too.
 
 
 def lease_ms(server):
@@ -16,32 +20,29 @@ def lease_ms(server):
 
 
 def short_one(network):
-    """A shard whose primary and replica both have short leases. None: the machine has stalled."""
-    end = time.monotonic() + 40
-    while time.monotonic() < end:
-        for shard in network.shards():
-            lengths = [lease_ms(server) for server in (shard[0], *shard[1])]
-            check(all(LEASE_MS // 4 <= length <= LEASE_MS for length in lengths), f"leases of {lengths} ms")
-            if max(lengths) < LEASE_MS:
-                return shard
-        time.sleep(0.5)
+    """A shard whose primary and replica both have short leases, if there is one."""
+    for shard in network.shards():
+        lengths = [lease_ms(server) for server in (shard[0], *shard[1])]
+        check(all(LEASE_MS // 4 <= length <= LEASE_MS for length in lengths), f"leases of {lengths} ms")
+        if max(lengths) < LEASE_MS:
+            return shard
     return None
 
 
+@pytest.mark.smoke
 def test_leases_follow_the_members():
-    if NATIVE:
-        raise Skipped("natively there are no leases")
     with Network(6, config={"swim.adaptive-lease": "yes", "swim.lease-ttl-ms": LEASE_MS}).start() as network:
         network.create(replicas=1)
-        shard = short_one(network)
-        if shard is None:
-            raise Skipped("this machine is not punctual")
+        # After a stall, leases stay long for up to ten minutes.
+        shard = wait_until(lambda: short_one(network), "a shard shortens its lease", 720, every_s=0.5)
         others = [other for other in network.shards() if other[0] is not shard[0]]
         this = Round(network, shard, random.Random(SEED), beside=shard[0]).start()
         say(f"{shard[0]} is cut off with a lease of {lease_ms(shard[0])} ms")
         this.wait_for_successor(network.isolate(shard[0]))
         network.heal()
-        this.finish()
+        tally = Tally("a primary with a short lease is cut off")
+        tally.add(this.finish())
+        tally.end()
 
         primary, (replica,), _ = others[0]
         replica.stop()
@@ -52,5 +53,4 @@ def test_leases_follow_the_members():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}")
-    main(test_leases_follow_the_members)
+    main()

@@ -5,6 +5,8 @@ import shutil
 import ssl
 import subprocess
 
+import pytest
+
 from harness import HOST, NATIVE, Client, Cluster, RespError, Server, Skipped, check, equal, main, wait_until
 from resp import SLOTS
 
@@ -123,6 +125,7 @@ def has_tls(server):
     return "Failed to configure TLS" in probe.stdout + probe.stderr
 
 
+@pytest.mark.smoke
 def test_tls():
     """TLS clients are told TLS ports, plain ones plain ports; replication goes over TLS, and so does a failover."""
     cluster = Cluster(4)
@@ -164,4 +167,4 @@ def test_tls():
 
 
 if __name__ == "__main__":
-    main(test_ipv6_alone, test_both_families, test_tls)
+    main()

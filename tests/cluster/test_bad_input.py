@@ -6,8 +6,10 @@ import os
 import random
 import socket
 
+import pytest
+
 from harness import (
-    HOST, MODULE, NATIVE, Cluster, Server, Skipped, Writer, check, equal, load_keys, main, missing_keys,
+    HOST, MODULE, Cluster, Server, Writer, check, equal, load_keys, main, missing_keys,
     new_folder, take_port, wait_until,
 )  # fmt: skip
 
@@ -27,13 +29,8 @@ def fresh(**how):
     return Server(new_folder(), "n0", **how)
 
 
-def module_only():
-    if NATIVE:
-        raise Skipped("about the module")
-
-
+@pytest.mark.module_only("about the module")
 def test_wrong_module_arguments():
-    module_only()
     for arguments, word in (
         (["no-such-thing", "1"], "no-such-thing"),
         (["lease-ttl-ms"], "lease-ttl-ms"),
@@ -46,19 +43,20 @@ def test_wrong_module_arguments():
         refuses(fresh(module_arguments=arguments), word)
 
 
+@pytest.mark.module_only("about the module")
+@pytest.mark.smoke
 def test_wrong_configs():
-    module_only()
     refuses(fresh(config={"swim.seeds": "nowhere"}), "seeds")
     refuses(fresh(config={"swim.no-such-setting": "1"}), "no-such-setting")
 
 
+@pytest.mark.module_only("about the module")
 def test_cluster_enabled_yes():
-    module_only()
     refuses(fresh(config={"cluster-enabled": "yes"}), "cluster-enabled", "no")
 
 
+@pytest.mark.module_only("about the module")
 def test_a_busy_bus_port():
-    module_only()
     for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
         server = fresh()
         with socket.socket(socket.AF_INET, kind) as holder:
@@ -71,8 +69,8 @@ def test_a_busy_bus_port():
         server.kill()
 
 
+@pytest.mark.module_only("about the module")
 def test_a_port_without_room_for_the_bus():
-    module_only()
     port = 55_536 + random.randrange(5000)
     refuses(fresh(port=port), "cluster-port|bus port")
 
@@ -83,8 +81,9 @@ def state_files(server):
     return [p for p in server.folder.iterdir() if p.is_file() and p.name not in ours]
 
 
+@pytest.mark.module_only("about the module")
+@pytest.mark.smoke
 def test_damaged_state_files():
-    module_only()
     with Cluster(3).start() as cluster:
         cluster.create(replicas=0)
         victim = cluster[1]
@@ -128,16 +127,16 @@ def test_damaged_state_files():
         cluster.wait_ok()
 
 
+@pytest.mark.module_only("about the module")
 def test_a_folder_that_cannot_be_written():
-    module_only()
     server = fresh()
     (server.folder / "nodes.conf.swim").mkdir()
     (server.folder / "nodes.conf.swim" / "x").write_text("in the way")
     refuses(server, "nodes.conf.swim")
 
 
+@pytest.mark.module_only("about the module")
 def test_a_second_server_on_the_same_files():
-    module_only()
     with Cluster(1).start() as cluster:
         first = cluster[0]
         second = Server(cluster.folder, "n0", config={"logfile": str(cluster.folder / "second.log")})
@@ -163,8 +162,8 @@ def test_two_servers_in_one_folder():
         second.kill()
 
 
+@pytest.mark.module_only("about the module")
 def test_keys_above_database_zero():
-    module_only()
     server = fresh(native=True, config={"cluster-enabled": "no", "save": "3600 1"})
     server.start()
     server.call("SELECT", 3)
@@ -175,8 +174,8 @@ def test_keys_above_database_zero():
     refuses(server, "database")
 
 
+@pytest.mark.module_only("about the module")
 def test_module_unload_is_refused():
-    module_only()
     with Cluster(1).start() as cluster:
         name = cluster[0].call("MODULE", "LIST")[0]
         name = dict(zip(name[::2], name[1::2]))["name"]
@@ -185,8 +184,8 @@ def test_module_unload_is_refused():
         equal(cluster[0].call("PING"), "PONG", "the server")
 
 
+@pytest.mark.module_only("about the module")
 def test_loading_the_module_at_run_time_is_refused():
-    module_only()
     server = fresh(native=True, config={"cluster-enabled": "no", "enable-module-command": "yes"})
     server.start()
     reply = server.ask("MODULE", "LOAD", str(MODULE))
@@ -210,8 +209,8 @@ def refused_packets(server):
     return {k: v for k, v in counters(server).items() if any(w in k.lower() for w in REFUSED_WORDS)}
 
 
+@pytest.mark.module_only("about the module")
 def test_garbage_datagrams():
-    module_only()
     with Cluster(3).start() as cluster:
         cluster.create(replicas=0)
         expected = load_keys(cluster.addresses, 300)
@@ -254,9 +253,9 @@ def test_garbage_datagrams():
         equal(missing_keys(cluster.addresses, expected | writer.acknowledged), [], "lost keys")
 
 
+@pytest.mark.module_only("about the module")
 def test_a_stranger_cannot_push_us_out():
     """A second cluster's node that sends to our bus port is refused, and both clusters stay what they were."""
-    module_only()
     with Cluster(3).start() as ours, Cluster(3).start() as theirs:
         ours.create(replicas=0)
         theirs.create(replicas=0)
@@ -267,9 +266,9 @@ def test_a_stranger_cannot_push_us_out():
         equal((len(ours[0].nodes()), len(theirs[0].nodes())), (3, 3), "nodes of the two clusters")
 
 
+@pytest.mark.module_only("about the module")
 def test_internal_commands_called_by_users():
     """The module's own commands hurt nobody who calls them directly, from scripts or in transactions."""
-    module_only()
     with Cluster(1).start() as cluster:
         server = cluster[0]
         server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -292,9 +291,9 @@ def test_internal_commands_called_by_users():
         equal(server.call("PING"), "PONG", "the server")
 
 
+@pytest.mark.module_only("about the module")
 def test_acl_categories_hold():
     """A user who may not administer may look at the cluster and nothing more."""
-    module_only()
     with Cluster(1).start() as cluster:
         server = cluster[0]
         server.call("ACL", "SETUSER", "reader", "on", "nopass", "~*", "&*", "+@all", "-@admin", "-@dangerous")
@@ -309,9 +308,9 @@ def test_acl_categories_hold():
         connection.close()
 
 
+@pytest.mark.module_only("about the module")
 def test_rights_to_what_the_module_answers():
     """CLUSTER, INFO, CONFIG and PUBLISH need the rights to these commands, not to the module's."""
-    module_only()
     with Cluster(1).start() as cluster:
         server = cluster[0]
         server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -336,9 +335,9 @@ def test_rights_to_what_the_module_answers():
             check(str(reply).startswith(("NOAUTH", "NOPERM")), f"{words} without a password: {str(reply)[:80]!r}")
 
 
+@pytest.mark.module_only("about the module")
 def test_meet_of_nobody():
     """The answer comes, is an error, and says what to look at."""
-    module_only()
     with Cluster(1).start() as cluster:
         reply = cluster[0].ask("CLUSTER", "MEET", HOST, take_port())
         check(str(reply).startswith("ERR"), f"MEET of a port where nobody listens: {reply!r}")
@@ -346,23 +345,4 @@ def test_meet_of_nobody():
 
 
 if __name__ == "__main__":
-    main(
-        test_wrong_module_arguments,
-        test_wrong_configs,
-        test_cluster_enabled_yes,
-        test_a_busy_bus_port,
-        test_a_port_without_room_for_the_bus,
-        test_damaged_state_files,
-        test_a_folder_that_cannot_be_written,
-        test_a_second_server_on_the_same_files,
-        test_two_servers_in_one_folder,
-        test_keys_above_database_zero,
-        test_module_unload_is_refused,
-        test_loading_the_module_at_run_time_is_refused,
-        test_garbage_datagrams,
-        test_a_stranger_cannot_push_us_out,
-        test_internal_commands_called_by_users,
-        test_acl_categories_hold,
-        test_rights_to_what_the_module_answers,
-        test_meet_of_nobody,
-    )
+    main()

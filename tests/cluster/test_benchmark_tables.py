@@ -16,4 +16,4 @@ def test_tables():
 
 
 if __name__ == "__main__":
-    main(test_tables)
+    main()

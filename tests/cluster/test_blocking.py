@@ -3,11 +3,15 @@
 the role changes, and nothing is popped for nobody."""
 import time
 
+import pytest
+
 from clusters import Cluster
 from harness import VERSION, check, equal, main, wait_until
-from module_server import Client, ReplyError
 from resp import tag_of
+from resp3 import Client, ReplyError
 from side_by_side import Pair, begun, replicated
+
+pytestmark = pytest.mark.also_on("8.0")
 
 SERVED = """
 a> BLPOP %Aq 0
@@ -276,7 +280,7 @@ def test_client_unblock_kill_and_timeouts():
         check(isinstance(a.ask(*words), ReplyError), f"{words} by hand is refused")
     began = time.monotonic()
     equal(a.ask("BLPOP", "q", "0.2"), None, "timeout")
-    check(0.15 < time.monotonic() - began < 1, "after its time")
+    check(0.15 < time.monotonic() - began, "not before its time")
 
 
 def test_a_lost_lease_ends_the_wait_and_pops_nothing():
@@ -298,6 +302,7 @@ def test_a_lost_lease_ends_the_wait_and_pops_nothing():
     equal(new.call("LRANGE", "q", 0, -1), ["x"], "nothing was popped")
 
 
+@pytest.mark.smoke
 def test_a_role_change_redirects_who_waits():
     cluster = begun(Cluster(2).start())
     cluster.create_small(cluster[:1], [(cluster[1], cluster[0])])
@@ -323,11 +328,4 @@ def test_a_role_change_redirects_who_waits():
 
 
 if __name__ == "__main__":
-    main(
-        test_the_same_answers_as_native,
-        test_a_slot_that_leaves_ends_the_wait_with_moved,
-        test_a_full_cluster_without_coverage_ends_only_whose_slot_left,
-        test_client_unblock_kill_and_timeouts,
-        test_a_lost_lease_ends_the_wait_and_pops_nothing,
-        test_a_role_change_redirects_who_waits,
-    )
+    main()

@@ -71,4 +71,4 @@ def test_blocking_commands_at_the_moment_of_a_promotion():
 
 
 if __name__ == "__main__":
-    main(test_blocking_commands_at_the_moment_of_a_promotion)
+    main()

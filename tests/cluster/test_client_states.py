@@ -4,11 +4,15 @@ subscribed in either protocol, tracking, in a transaction, waiting in numbers.""
 import contextlib
 import time
 
+import pytest
+
 from clusters import Cluster
 from harness import check, equal, main, wait_until
-from module_server import Client, ReplyError
 from resp import tag_of
+from resp3 import Client, ReplyError
 from side_by_side import begun, start
+
+pytestmark = pytest.mark.also_on("8")
 
 HERE, THERE = "{" + tag_of(100) + "}", "{" + tag_of(10000) + "}"  # slots of the first and of the second primary
 INTERNAL = ("SWIM.HOLD", "swim.order", "swim.order-w", "swim.order-password", "swim.cluster", "swim.wait", "swim.multi")
@@ -552,4 +556,4 @@ def test_waiting_costs_about_what_it_does_natively():
 
 
 if __name__ == "__main__":
-    main(*[test for name, test in list(globals().items()) if name.startswith("test_")])
+    main()

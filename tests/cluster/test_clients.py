@@ -4,8 +4,12 @@ clients follow by themselves."""
 import contextlib
 import subprocess
 
-from harness import HOST, NATIVE, Cluster, RespError, Skipped, check, equal, load_keys, main, missing_keys, say, wait_until
+import pytest
+
+from harness import HOST, Cluster, RespError, Skipped, check, equal, load_keys, main, missing_keys, say, wait_until
 from resp import slot_of, tag_of
+
+pytestmark = pytest.mark.smoke
 
 _formed = []
 
@@ -158,8 +162,6 @@ def test_blocking_and_subscribing_work_at_the_owner():
 
 def test_publish_reaches_every_node():
     cluster = formed()
-    if not NATIVE:
-        raise Skipped("publishing across nodes has an issue of its own")
     subscriber = cluster[0].connect()
     subscriber.call("SUBSCRIBE", "news")
     cluster[1].call("PUBLISH", "news", "hello")
@@ -230,16 +232,4 @@ def test_valkey_benchmark_runs():
 
 
 if __name__ == "__main__":
-    main(
-        test_wrong_nodes_answer_moved,
-        test_readonly_lets_a_replica_answer,
-        test_keys_of_several_slots_are_crossslot,
-        test_scripts_keep_to_their_slot,
-        test_multi_with_a_wrong_slot_never_runs_half,
-        test_blocking_and_subscribing_work_at_the_owner,
-        test_publish_reaches_every_node,
-        test_valkey_cli_follows_redirects,
-        test_python3_redis,
-        test_python3_valkey,
-        test_valkey_benchmark_runs,
-    )
+    main()

@@ -6,12 +6,16 @@ import random
 import re
 import time
 
+import pytest
+
 import faults
-from harness import NATIVE, VERSION, Cluster, check, equal, main, say, wait_until
+from harness import NATIVE, Cluster, check, equal, main, say, wait_until
 from history import now, said, terms_of
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally
 from stepped_clock import SteppedClock
+
+pytestmark = pytest.mark.busy
 
 os.environ["TZ"] = "UTC"  # of the servers' logs, too: a date in them is one time
 time.tzset()
@@ -124,6 +128,7 @@ def longest_silence(writes, since):
     return max(b - a for a, b in zip(times, times[1:]))
 
 
+@pytest.mark.namespaces
 def test_steps_under_load():
     rng, tally, left, who_left = random.Random(SEED), Tally("steps of the wall clock"), [], []
     network = Network(6, config=CONFIG, module_arguments=["lease-ttl-ms", LEASE_S * 1000])
@@ -262,5 +267,4 @@ def test_who_waits_is_not_forgotten():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}, {VERSION}")
-    main(test_a_step_is_seen, test_what_has_a_ttl, test_who_waits_is_not_forgotten, test_steps_under_load)
+    main()

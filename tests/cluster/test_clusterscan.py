@@ -3,9 +3,13 @@
 slots move; on releases that do not have the command, too."""
 import time
 
-from harness import HOST, NATIVE, VERSION, Cluster, Server, Skipped, check, equal, main, say
+import pytest
+
+from harness import HOST, VERSION, Cluster, Server, check, equal, main, say
 from resp import RespError, slot_of, tag_of
 from test_migrate_slots import migrate, two_shards, wait_ended
+
+pytestmark = pytest.mark.also_on("8.0")
 
 KEYS = 3_000
 
@@ -42,9 +46,9 @@ def fill(cluster):
     return names
 
 
-def finds_every_key_once():
-    if NATIVE:
-        raise Skipped("of the module's own order")
+@pytest.mark.module_only("of the module's own order")
+@pytest.mark.smoke
+def test_finds_every_key_once():
     with Cluster(2).start() as cluster:
         shards = two_shards_alone(cluster)
         names = fill(cluster)
@@ -69,9 +73,8 @@ def two_shards_alone(cluster):
     return [(primary, slots) for primary, _, slots in cluster.shards()]
 
 
-def works_in_transactions_and_scripts():
-    if NATIVE:
-        raise Skipped("of the module's own ways")
+@pytest.mark.module_only("of the module's own ways")
+def test_works_in_transactions_and_scripts():
     with Cluster(2).start() as cluster:
         two_shards_alone(cluster)
         names = fill(cluster)
@@ -101,9 +104,8 @@ def works_in_transactions_and_scripts():
         check(not isinstance(c.ask("CLUSTERSCAN", start), RespError), "allowed")
 
 
-def misses_nothing_while_slots_move():
-    if NATIVE:
-        raise Skipped("of the module's own order")
+@pytest.mark.module_only("of the module's own order")
+def test_misses_nothing_while_slots_move():
     with Cluster(4).start() as cluster:
         (a, slots), (b, _) = two_shards(cluster)
         names = fill(cluster)
@@ -123,4 +125,4 @@ def misses_nothing_while_slots_move():
 
 
 if __name__ == "__main__":
-    main(finds_every_key_once, works_in_transactions_and_scripts, misses_nothing_while_slots_move)
+    main()

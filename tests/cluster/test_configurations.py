@@ -6,9 +6,18 @@ import signal
 import socket
 import subprocess
 
-from harness import HOST, NATIVE, Client, Cluster, RespError, Server, Skipped, check, equal, main, new_folder, wait_until
+import pytest
+
+from harness import HOST, NATIVE, Client, Cluster, RespError, Server, check, equal, main, new_folder, wait_until
 
 SECRET = "a-secret-of-sixteen-or-more"
+
+
+@pytest.fixture(autouse=True)
+def private_files():
+    before = os.umask(0o077)
+    yield
+    os.umask(before)
 
 
 def single(**config):
@@ -76,9 +85,8 @@ def test_bind_takes_names():
             check("localhost" not in server.call("CLUSTER", "NODES"), "a name of the loopback is told to nobody")
 
 
+@pytest.mark.module_only("about the module")
 def test_every_setting_as_an_argument_and_in_the_file():
-    if NATIVE:
-        raise Skipped("about the module")
     settings = {
         "seeds": f"{HOST}:7000", "bind": HOST, "cluster-name": "ours", "lease-ttl-ms": 700, "core-stall-limit-ms": 5000,
         "adaptive-lease": "yes", "tolerated-losses": 1, "migration-bytes-per-second": "10mb",
@@ -94,18 +102,16 @@ def test_every_setting_as_an_argument_and_in_the_file():
         server.kill()
 
 
+@pytest.mark.module_only("about the module")
 def test_names_among_the_seeds_that_do_not_resolve_are_told_once():
-    if NATIVE:
-        raise Skipped("about the module")
     server = Server(new_folder(), "n0", config={"swim.seeds": f"no-such-host.invalid:7000 {HOST}:7000"}).start()
     wait_until(lambda: "no-such-host.invalid" in server.log(), "the log names it")
     wait_until(lambda: int(server.fields("INFO", "server")["uptime_in_seconds"]) >= 4, "several tries")
     equal(server.log().count("no address for no-such-host.invalid"), 1, "lines about it")
 
 
+@pytest.mark.module_only("about the module")
 def test_a_secret_from_any_editor():
-    if NATIVE:
-        raise Skipped("about the module")
     cluster = Cluster(4)
     text = f"# ours\n{SECRET}\n"
     windows = text.replace("\n", "\r\n")
@@ -196,14 +202,4 @@ def refuse_what_may_be_members(replica):
 
 
 if __name__ == "__main__":
-    os.umask(0o077)
-    main(
-        test_the_state_lies_where_cluster_config_file_says,
-        test_another_dir_while_it_runs,
-        test_bind_takes_names,
-        test_every_setting_as_an_argument_and_in_the_file,
-        test_names_among_the_seeds_that_do_not_resolve_are_told_once,
-        test_a_secret_from_any_editor,
-        test_settings_stay_the_users,
-        test_who_reads_along_at_a_replica,
-    )
+    main()

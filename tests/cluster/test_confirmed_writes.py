@@ -5,18 +5,22 @@ import random
 import time
 from threading import Thread
 
+import pytest
+
 import faults
 from clusters import Cluster
 from faults import NODE_THREAD
-from harness import HOST, LIMIT_FACTOR, MODULE, NATIVE, VERSION, Server, Skipped, check, equal, main, new_folder, say
+from harness import HOST, LIMIT_FACTOR, MODULE, VERSION, Server, check, equal, main, new_folder, say
 from harness import wait_until
 from history import read_too_little
-from module_server import Client as Resp3
 from network import Network
 from processes import spawn
 from resp import RespError, tag_of
+from resp3 import Client as Resp3
 from rounds import ROUNDS, SEED, Round, Tally
 from thread_stop import stopped_thread
+
+pytestmark = [pytest.mark.module_only("only of the module's"), pytest.mark.also_on("8.0")]
 
 # A shard of two that has lost one goes on.
 CONFIRMED = ("min-sync-replicas", 1, "sync-shortage-refuses", "no")
@@ -30,8 +34,6 @@ def confirmed(server, **words):
 
 def pair(modules=()):
     """Three shards with a replica each; the first one and a key of its."""
-    if NATIVE:
-        raise Skipped("only of the module's")
     cluster = Cluster(6)
     for server in cluster:
         server.modules += modules
@@ -42,6 +44,7 @@ def pair(modules=()):
     return cluster, primary, replica, "{" + tag_of(slots[0]) + "}"
 
 
+@pytest.mark.smoke
 def test_every_form_of_a_write():
     cluster, primary, replica, key = pair()
     with cluster:
@@ -232,8 +235,6 @@ def lease_that_ends_while_commands_run(primary, *_):
 def test_waits_that_the_server_ends():
     """Commands have run and their replies wait for a replica that hangs when the server ends the wait: nobody reads that nothing
     happened."""
-    if NATIVE:
-        raise Skipped("only of the module's")
     with Cluster(3, module_arguments=("core-stall-limit-ms", 500)).start() as cluster:
         cluster.create_small(cluster[:1], [(cluster[1], cluster[0]), (cluster[2], cluster[0])])
         for end in client_unblock, planned_failover, lease_that_ends_while_commands_run:
@@ -346,8 +347,6 @@ def test_a_lease_that_ends_while_a_write_runs():
 
 
 def fault_rounds(title, chosen, count):
-    if NATIVE:
-        raise Skipped("only of the module's")
     rng, tally = random.Random(SEED), Tally(title)
     with Network(6, module_arguments=CONFIRMED).start() as network:
         network.create(replicas=1)
@@ -363,10 +362,12 @@ def fault_rounds(title, chosen, count):
     tally.end()
 
 
+@pytest.mark.namespaces
 def test_killed_primaries():
     fault_rounds("confirmed, primaries killed", [faults.kill_primary], 4)
 
 
+@pytest.mark.namespaces
 def test_other_faults():
     fault_rounds(
         "confirmed, other faults",
@@ -376,21 +377,4 @@ def test_other_faults():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}, {VERSION}")
-    main(
-        test_every_form_of_a_write,
-        test_who_cannot_wait,
-        test_writes_that_tell_nobody,
-        test_who_only_reads_along,
-        test_a_follower_from_outside,
-        test_reads_after_a_failover,
-        test_a_replica_that_is_late,
-        test_without_replicas,
-        test_slots_that_move_to_a_shard_without_replicas,
-        test_waits_that_the_server_ends,
-        test_two_of_two_in_turn,
-        test_who_was_held_by_a_coming_primary,
-        test_a_lease_that_ends_while_a_write_runs,
-        test_killed_primaries,
-        test_other_faults,
-    )
+    main()

@@ -1,8 +1,11 @@
 #!/usr/bin/python3
 """valkey-cli forms a cluster of three primaries and three replicas, and finds nothing to complain about."""
+import pytest
+
 from harness import NATIVE, Cluster, check, cli, equal, load_keys, main, missing_keys, say, wait_until
 
 
+@pytest.mark.smoke
 def test_create_with_replicas():
     with Cluster(6).start() as cluster:
         said = cluster.create(replicas=1)
@@ -114,8 +117,4 @@ def test_a_node_joins_and_leaves_by_valkey_cli():
 
 
 if __name__ == "__main__":
-    main(
-        test_create_with_replicas,
-        test_a_second_create_is_refused,
-        test_a_node_joins_and_leaves_by_valkey_cli,
-    )
+    main()

@@ -4,12 +4,14 @@ copies of its sockets; and nothing is lost that a replica had confirmed. --round
 import random
 import time
 
+import pytest
+
+from clusters import new_primary
 from faults import kill_primary
-from harness import NATIVE, Cluster, Skipped, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
+from harness import Cluster, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
 from history import EXECUTED, REPLICATED, executions, now
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally, option
-from test_failover import new_primary
 from test_mixed_faults import longest_silence
 
 LEASE_S = 10
@@ -17,8 +19,6 @@ WRITERS = option("writers", 8)
 
 
 def replaced_before_its_lease_ends(**config):
-    if NATIVE:
-        raise Skipped("native clusters wait for their node timeout")
     with Cluster(6, config={"swim.lease-ttl-ms": LEASE_S * 1000, "rdb-key-save-delay": 500} | config).start() as cluster:
         cluster.create(replicas=1)
         expected = load_keys(cluster.addresses, 20000)
@@ -38,10 +38,13 @@ def replaced_before_its_lease_ends(**config):
         equal(missing_keys(survivors, expected | writer.confirmed), [], "confirmed keys that are lost")
 
 
+@pytest.mark.module_only("native clusters wait for their node timeout")
+@pytest.mark.smoke
 def test_killed_while_a_child_saves():
     replaced_before_its_lease_ends()
 
 
+@pytest.mark.module_only("native clusters wait for their node timeout")
 def test_the_same_with_a_secret():
     replaced_before_its_lease_ends(**{"swim.secret": "a-cluster-secret-0001"})
 
@@ -63,11 +66,11 @@ def kill_under_writers(network, rng, tally):
     tally.add(this.finish(), f"{this.primary}", silence=silence, last_turn_ms=missing_of_the_last_turn(this))
 
 
+@pytest.mark.module_only("native servers have no keeper")
+@pytest.mark.namespaces
 def test_killed_under_writers():
     """Each has its writes confirmed by WAIT, and there are some more that do not ask. With a keeper and without one in turn: so
     both see the same machine."""
-    if NATIVE:
-        raise Skipped("native servers have no keeper")
     rng = random.Random(SEED)
     with Network(6).start() as told, Network(6, config={"swim.keeper": "no"}).start() as silent:
         series = [(network, Tally(f"kill -9, {what}")) for network, what in ((told, "with a keeper"), (silent, "without one"))]
@@ -81,4 +84,4 @@ def test_killed_under_writers():
 
 
 if __name__ == "__main__":
-    main(test_killed_while_a_child_saves, test_the_same_with_a_secret, test_killed_under_writers)
+    main()

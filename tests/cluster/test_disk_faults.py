@@ -4,11 +4,15 @@ promises stops at once and says so; its shard goes on. --rounds N: so many more 
 import random
 import time
 
+import pytest
+
 from disks import Disk
-from harness import NATIVE, VERSION, Skipped, check, equal, main, say, wait_until
+from harness import check, equal, main, say, wait_until
 from history import now
 from network import Network, run
 from rounds import ROUNDS, SEED, Round, Tally
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.busy]
 
 SAYS = "the state file cannot be written any more"
 
@@ -36,8 +40,6 @@ def write_to_the_log(this, network, until, what):
 
 
 def failed_disk_rounds(kind):
-    if NATIVE:
-        raise Skipped("a native cluster ends its process when it cannot write nodes.conf")
     rng, tally = random.Random(SEED), Tally(f"failed disk: {kind}")
     network = Network(6)
     with network:
@@ -76,22 +78,25 @@ def failed_disk_rounds(kind):
     tally.end()
 
 
+@pytest.mark.module_only("a native cluster ends its process when it cannot write nodes.conf")
+@pytest.mark.smoke
 def test_full_disk():
     failed_disk_rounds("tmpfs")
 
 
+@pytest.mark.module_only("a native cluster ends its process when it cannot write nodes.conf")
 def test_disk_that_turns_read_only():
     failed_disk_rounds("ext4")
 
 
+@pytest.mark.module_only("a native cluster ends its process when it cannot write nodes.conf")
 def test_fsync_that_fails():
     failed_disk_rounds("preload")
 
 
+@pytest.mark.module_only("native does not wait for nodes.conf's fsync in its failovers")
 def test_slow_fsync():
     """300 ms for each sync of every state file: nothing fails over by itself, a failover takes a little longer."""
-    if NATIVE:
-        raise Skipped("native does not wait for nodes.conf's fsync in its failovers")
     rng, tally = random.Random(SEED), Tally("fsync takes 300 ms")
     network = Network(6)
     with network:
@@ -114,10 +119,9 @@ def test_slow_fsync():
     tally.end()
 
 
+@pytest.mark.module_only("a native cluster ends its process when it cannot write nodes.conf")
 def test_start_on_a_full_disk():
     """It is out of the cluster until there is room, and says so."""
-    if NATIVE:
-        raise Skipped("a native cluster ends its process when it cannot write nodes.conf")
     network = Network(3)
     with network:
         disk = Disk(network[0], "tmpfs")
@@ -137,10 +141,9 @@ def test_start_on_a_full_disk():
     disk.end()
 
 
+@pytest.mark.module_only("only of the module's state file")
 def test_start_on_a_read_only_disk():
     """It refuses to start, and says why."""
-    if NATIVE:
-        raise Skipped("only of the module's state file")
     network = Network(1)
     with network:
         server = network[0]
@@ -155,12 +158,4 @@ def test_start_on_a_read_only_disk():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}, {VERSION}")
-    main(
-        test_full_disk,
-        test_disk_that_turns_read_only,
-        test_fsync_that_fails,
-        test_slow_fsync,
-        test_start_on_a_full_disk,
-        test_start_on_a_read_only_disk,
-    )
+    main()

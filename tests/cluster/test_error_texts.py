@@ -3,8 +3,12 @@
 same version answers. The same commands go to both."""
 import re
 
+import pytest
+
 from harness import NATIVE, VERSION, Cluster, Server, Skipped, equal, main, new_folder, say, wait_until
 from resp import tag_of
+
+pytestmark = pytest.mark.also_on("8")
 
 UNKNOWN = "0123456789abcdef0123456789abcdef01234567"
 
@@ -175,8 +179,6 @@ BLPOP {key0} {key1} 0
 
 def pair(config=None):
     """(ours, native), both fresh"""
-    if NATIVE:
-        raise Skipped("compares the module with native")
     ours = Server(new_folder(), "ours", config=config)
     native = Server(new_folder(), "native", native=True, config=config)
     ours.start()
@@ -226,12 +228,14 @@ def finish(*servers):
         server.kill()
 
 
+@pytest.mark.module_only("compares the module with native")
 def test_a_node_without_slots():
     ours, native = pair()
     compare(ours, native, EMPTY_NODE)
     finish(ours, native)
 
 
+@pytest.mark.module_only("compares the module with native")
 def test_a_node_that_serves_everything():
     ours, native = pair()
     for server in (ours, native):
@@ -325,6 +329,7 @@ def test_nodes_of_a_cluster_and_nothing_changes():
         raise AssertionError(f"{len(found)} replies differ:\n" + "\n".join(found))
 
 
+@pytest.mark.module_only("compares the module with native")
 def test_help_and_command_info():
     ours, native = pair()
     wanted = {line.split()[0] for line in native.call("CLUSTER", "HELP") if line[:1].isupper() and line.split()[0].isupper()}
@@ -346,6 +351,7 @@ def comparable(reply):
     return reply
 
 
+@pytest.mark.module_only("compares the module with native")
 def test_multi_and_scripts():
     """Inside MULTI and scripts, where an answer must not change what EXEC does."""
     ours, native = pair()
@@ -383,10 +389,4 @@ def test_multi_and_scripts():
 
 
 if __name__ == "__main__":
-    main(
-        test_a_node_without_slots,
-        test_a_node_that_serves_everything,
-        test_nodes_of_a_cluster_and_nothing_changes,
-        test_help_and_command_info,
-        test_multi_and_scripts,
-    )
+    main()

@@ -3,19 +3,12 @@
 one returns as a replica."""
 import time
 
+import pytest
+
+from clusters import new_primary
 from harness import Cluster, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
 
-
-def new_primary(cluster, slots, old):
-    """The server that serves these slots now, once everybody who runs says so."""
-
-    def agreed():
-        owners = set()
-        for server in cluster.running():
-            owners |= {n.port for n in server.nodes().values() if n.ranges and not n.failed and slots[0] in n.slots()}
-        return len(owners) == 1 and owners != {old.port} and owners
-
-    return cluster.by_port(wait_until(agreed, f"a new primary for {old}'s slots", 60).pop())
+pytestmark = [pytest.mark.also_on("8.0"), pytest.mark.label("failover")]
 
 
 def kill_and_take_over(cluster, expected):
@@ -71,6 +64,7 @@ def kill_and_take_over(cluster, expected):
     return {**hurt.confirmed, **calm.confirmed}
 
 
+@pytest.mark.smoke
 def test_failover_under_writers_and_back():
     """Twice: the second time the server that returned as a replica takes over."""
     with Cluster(6).start() as cluster:
@@ -110,4 +104,4 @@ def test_a_dead_replica_hurts_nobody():
 
 
 if __name__ == "__main__":
-    main(test_failover_under_writers_and_back, test_a_dead_replica_hurts_nobody)
+    main()

@@ -3,9 +3,13 @@
 blocked and paused clients are cut off, and it follows its successor."""
 import time
 
-from harness import NATIVE, Cluster, RespError, Skipped, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
+import pytest
+
+from clusters import new_primary
+from harness import Cluster, RespError, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
 from resp import tag_of
-from test_failover import new_primary
+
+pytestmark = pytest.mark.busy
 
 PIPELINED = 5000
 
@@ -81,9 +85,9 @@ def read_many(server, keys):
     return replies
 
 
+@pytest.mark.module_only("native acknowledges them")
+@pytest.mark.smoke
 def test_a_primary_that_sleeps_through_its_failover():
-    if NATIVE:
-        raise Skipped("native acknowledges them")
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
         load_keys(cluster.addresses, 300)
@@ -112,4 +116,4 @@ def test_a_short_sleep_costs_nothing():
 
 
 if __name__ == "__main__":
-    main(test_a_primary_that_sleeps_through_its_failover, test_a_short_sleep_costs_nothing)
+    main()

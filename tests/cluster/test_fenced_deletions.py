@@ -3,10 +3,14 @@
 longer: without one they are cut off before it."""
 import time
 
+import pytest
+
 from faults import witness_of
-from harness import NATIVE, Cluster, Skipped, check, equal, main, say, wait_until
+from harness import Cluster, check, equal, main, say, wait_until
 from replication_stream import ReplicationStream
 from resp import slot_of
+
+pytestmark = pytest.mark.module_only("nothing fences it")
 
 KEYS, VALUE, LIMIT_S = 300, "x" * 4000, 60
 PREFIX = "own:"
@@ -66,8 +70,6 @@ def by_itself(primary, cause, stream, at_least=KEYS // 10):
 
 
 def deletions(prepare, cause):
-    if NATIVE:
-        raise Skipped("nothing fences it")
     with Cluster(6, config=CONFIG | {"swim.tolerated-losses": 1}).start() as cluster:
         cluster.create(replicas=1)
         (led, _, its_slots), (fenced, (replica,), slots) = cluster.shards()[:2]
@@ -108,4 +110,5 @@ def test_eviction():
     deletions(full_memory, eviction)
 
 
-main(test_expiry, test_eviction)
+if __name__ == "__main__":
+    main()

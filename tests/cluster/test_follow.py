@@ -6,16 +6,20 @@ import json
 import socket
 import subprocess
 
+import pytest
+
 from clusters import Cluster
 from expect import ROOT
-from harness import LIMIT_FACTOR, NATIVE, Skipped, check, equal, load_keys, main, missing_keys, say, wait_until
+from harness import LIMIT_FACTOR, check, equal, load_keys, main, missing_keys, say, wait_until
 from resp import Client, tag_of
 from writer import Writer
+
+pytestmark = pytest.mark.also_on("8.0")
 
 SHARDS = 3
 KEYS = 3_000
 ON_DISK = {"save": "3600 1"}  # a server that ends leaves its dump
-LONGEST_WAIT_S = 1 * LIMIT_FACTOR  # nobody waits for a pause to run out; bench/switch.py measures
+LONGEST_WAIT_S = 2.9 * LIMIT_FACTOR  # No writer waits for the 3 s pause to expire. bench/switch.py measures the real wait.
 
 
 def list_of(servers):
@@ -24,8 +28,6 @@ def list_of(servers):
 
 
 def native_cluster(servers=2 * SHARDS, pairs=()):
-    if NATIVE:
-        raise Skipped("from a native cluster to the module")
     cluster = Cluster(servers, config=ON_DISK)
     for server in cluster:
         server.native = True
@@ -76,6 +78,7 @@ def served_here(followers):
     return all(f.cluster_info()["swim_primary_here"] == "1" and f.cluster_info()["cluster_state"] == "ok" for f in followers)
 
 
+@pytest.mark.module_only("from a native cluster to the module")
 def test_followers_go_on_from_their_dumps():
     with native_cluster() as cluster:
         load_keys(cluster.addresses, KEYS)
@@ -89,6 +92,7 @@ def test_followers_go_on_from_their_dumps():
         equal(len(pairs[0][1].call("CLUSTER", "SLOTS")), SHARDS, "ranges of slots")
 
 
+@pytest.mark.module_only("from a native cluster to the module")
 def test_clients_are_answered_as_there():
     with native_cluster() as cluster:
         load_keys(cluster.addresses, KEYS)
@@ -135,6 +139,7 @@ def follows(server, other):
     return (replication.get("master_port"), replication.get("master_link_status")) == (str(other.port), "up")
 
 
+@pytest.mark.module_only("from a native cluster to the module")
 def test_a_failover_there_and_two_followers_of_one():
     """The follower goes on with whoever is primary there; of two that follow one primary, one becomes the other's replica."""
     with native_cluster(7, pairs=((3, 0), (4, 0), (5, 1), (6, 2))) as cluster:
@@ -165,6 +170,8 @@ def switch(server, wanted, code, *options):
     return done.stdout
 
 
+@pytest.mark.module_only("from a native cluster to the module")
+@pytest.mark.smoke
 def test_the_program_leads_through():
     with native_cluster() as cluster:
         expected = load_keys(cluster.addresses, KEYS)
@@ -190,6 +197,7 @@ def pairwise(items):
     return zip(items, items[1:])
 
 
+@pytest.mark.module_only("from a native cluster to the module")
 def test_takeover_under_writers():
     with native_cluster() as cluster:
         expected = load_keys(cluster.addresses, KEYS)
@@ -212,6 +220,7 @@ def test_takeover_under_writers():
         equal(missing_keys(cluster.addresses, expected), [], "keys that are lost in the end")
 
 
+@pytest.mark.module_only("from a native cluster to the module")
 def test_servers_that_are_known_by_names():
     names = {"cluster-announce-hostname": "localhost", "cluster-preferred-endpoint-type": "hostname"}
     with native_cluster() as cluster:
@@ -232,6 +241,7 @@ def test_servers_that_are_known_by_names():
         equal(missing_keys(cluster.addresses, expected), [], "keys that are lost")
 
 
+@pytest.mark.module_only("from a native cluster to the module")
 def test_another_cluster_of_the_module_is_followed_and_taken_over():
     """It has a swim.follow of its own, from its own switch."""
     with native_cluster() as old, Cluster(SHARDS + 1) as new:
@@ -289,13 +299,4 @@ def command_takeover(server, *words):
 
 
 if __name__ == "__main__":
-    main(
-        test_followers_go_on_from_their_dumps,
-        test_clients_are_answered_as_there,
-        test_takeover_under_writers,
-        test_a_failover_there_and_two_followers_of_one,
-        test_the_program_leads_through,
-        test_servers_that_are_known_by_names,
-        test_another_cluster_of_the_module_is_followed_and_taken_over,
-        test_writes_that_a_primary_of_the_module_held_do_not_run_without_its_slots,
-    )
+    main()

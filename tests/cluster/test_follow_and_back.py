@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """A plain primary with a replica becomes a cluster of one shard in place, and a cluster of the module a native one again: native
 servers follow the module's primaries like replicas, and take over when these hold their writes."""
-from harness import NATIVE, Cluster, Skipped, Writer, equal, load_keys, main, missing_keys, say, wait_until
+import pytest
+
+from harness import Cluster, Writer, equal, load_keys, main, missing_keys, say, wait_until
 from test_follow import followed, follows, native_cluster, restart_with_module, served_here, switch, syncs
 from test_follow import wait_ready, write_while
 
@@ -46,6 +48,7 @@ def replicas_go_first(pairs):
     equal([syncs(primary)[0] for primary, _ in pairs], full, "full synchronizations of the module's primaries")
 
 
+@pytest.mark.module_only("from a native cluster to the module")
 def test_there_and_back():
     with native_cluster() as cluster:
         for server in cluster:
@@ -77,10 +80,9 @@ def test_there_and_back():
         equal(missing_keys(cluster.addresses, expected), [], "keys that are lost")
 
 
+@pytest.mark.module_only("from the module to a plain server")
 def test_back_to_a_plain_primary():
     """The same without a cluster: a replica that is started without the module, and becomes a primary."""
-    if NATIVE:
-        raise Skipped("from the module to a plain server")
     with Cluster(2, config=ON_DISK).start() as cluster:
         primary, replica = cluster
         cluster.create_small([primary], [(replica, primary)])
@@ -106,8 +108,6 @@ def test_back_to_a_plain_primary():
 
 def plain_pair():
     """A primary with a replica, outside of any cluster."""
-    if NATIVE:
-        raise Skipped("from plain servers to the module")
     pair = Cluster(2, config=ON_DISK | {"cluster-enabled": "no"})
     for server in pair:
         server.native = True
@@ -124,6 +124,7 @@ def fill(primary):
     return expected
 
 
+@pytest.mark.module_only("from plain servers to the module")
 def test_a_plain_primary_becomes_a_cluster_of_one_shard():
     with plain_pair() as pair:
         primary, replica = pair
@@ -148,6 +149,7 @@ def test_a_plain_primary_becomes_a_cluster_of_one_shard():
         equal(missing_keys(pair.addresses, expected | writer.acknowledged), [], "keys that are lost")
 
 
+@pytest.mark.module_only("from plain servers to the module")
 def test_keys_in_other_databases_are_named_before_a_restart():
     with plain_pair() as pair:
         fill(pair[0])
@@ -159,9 +161,4 @@ def test_keys_in_other_databases_are_named_before_a_restart():
 
 
 if __name__ == "__main__":
-    main(
-        test_there_and_back,
-        test_back_to_a_plain_primary,
-        test_a_plain_primary_becomes_a_cluster_of_one_shard,
-        test_keys_in_other_databases_are_named_before_a_restart,
-    )
+    main()

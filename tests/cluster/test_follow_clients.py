@@ -8,6 +8,8 @@ import shutil
 import sys
 import time
 
+import pytest
+
 from harness import LIMIT_FACTOR, Skipped, check, equal, load_keys, main, say, wait_until
 from resp import SLOTS, tag_of
 from test_follow import KEYS, followed, native_cluster, restart_with_module, served_here
@@ -16,6 +18,8 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "compat"))
 
 from clients_cluster import CALM_S, Program  # noqa: E402
 from clients_libraries import LIBRARIES  # noqa: E402
+
+pytestmark = pytest.mark.module_only("from a native cluster to the module")
 
 PYTHON = ("valkey-py", "redis-py")
 NODE = ("iovalkey", "ioredis", "node-redis")  # the first that is there
@@ -112,4 +116,4 @@ def test_libraries_go_on_through_the_switch():
 
 
 if __name__ == "__main__":
-    main(test_libraries_go_on_through_the_switch)
+    main()

@@ -11,11 +11,15 @@ import select
 import socket
 import threading
 
-from expect import HOST, LIMIT_FACTOR, NATIVE, Skipped
+import pytest
+
+from expect import HOST, LIMIT_FACTOR
 from harness import Cluster, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
 from processes import take_port
 from resp import SLOTS, Client, tag_of
 from test_follow import ON_DISK, command_takeover, follow, list_of, restart_with_module, wait_ready
+
+pytestmark = pytest.mark.module_only("from a native cluster to the module")
 
 KEYS = 200
 FIRST_SLOTS = (0, SLOTS // 2)
@@ -93,8 +97,6 @@ class Gate(threading.Thread):
 @contextlib.contextmanager
 def gated_cluster():
     """Two native primaries, their followers, and the gate to the second primary."""
-    if NATIVE:
-        raise Skipped("from a native cluster to the module")
     with Cluster(4, config=ON_DISK) as cluster:
         for server in cluster:
             server.native = True
@@ -194,19 +196,19 @@ def test_force_says_what_may_be_missing():
         equal(side(cluster), "here", "where slots are served")
 
 
-def row(victim, step):
-    def test():
-        takeover_with_a_death(victim, step)
-
-    test.__name__ = f"test_the_{victim}_dies_when_{step}"
-    return test
-
-
 def rows():
+    """CI tries one step for each victim, and a different one every day. The release tier tries all of them."""
     day = datetime.date.today().toordinal()
-    return [row(victim, step) for v, victim in enumerate(VICTIMS) for s, step in enumerate(STEPS)
-            if os.environ.get("VSWIM_ALL_DEATHS") or s == (day + 2 * v) % len(STEPS)]  # fmt: skip
+    for v, victim in enumerate(VICTIMS):
+        for s, step in enumerate(STEPS):
+            in_ci = os.environ.get("VSWIM_ALL_DEATHS") or s == (day + 2 * v) % len(STEPS)
+            yield pytest.param(victim, step, id=f"the_{victim}_dies_when_{step}", marks=() if in_ci else pytest.mark.release)
+
+
+@pytest.mark.parametrize("victim, step", rows())
+def test_takeover(victim, step):
+    takeover_with_a_death(victim, step)
 
 
 if __name__ == "__main__":
-    main(*rows(), test_force_says_what_may_be_missing)
+    main()

@@ -4,7 +4,9 @@ An application writes all the time through redis-py's Sentinel support, with the
 import sys
 import threading
 
-from expect import HOST, LIMIT_FACTOR, NATIVE, ROOT, Skipped
+import pytest
+
+from expect import HOST, LIMIT_FACTOR, ROOT
 from harness import Cluster, check, equal, main, say, wait_until
 from processes import spawn
 from resp import Client
@@ -15,6 +17,8 @@ from test_follow_and_back import ON_DISK
 sys.path.insert(0, str(ROOT / "build/python-redis"))
 
 import redis  # noqa: E402
+
+pytestmark = pytest.mark.module_only("from plain servers to the module")
 
 NAME = "shop"
 DATABASES = (0, 3, 9)
@@ -148,9 +152,8 @@ def back(servers, beside, application, primary):
     return heir
 
 
+@pytest.mark.smoke
 def test_from_sentinel_to_a_set_and_back():
-    if NATIVE:
-        raise Skipped("from plain servers to the module")
     with Cluster(4, config=ON_DISK | {"cluster-enabled": "no", "swim.slots": "no", "swim.sentinel-name": NAME}) as servers:
         primary, *replicas, arbiter = servers
         beside = {server: StockSentinel(servers.folder, f"beside-{server.name}", native=True) for server in servers}
@@ -177,4 +180,4 @@ def test_from_sentinel_to_a_set_and_back():
 
 
 if __name__ == "__main__":
-    main(test_from_sentinel_to_a_set_and_back)
+    main()

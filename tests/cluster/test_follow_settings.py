@@ -4,14 +4,18 @@ the takeover, and what will be different behind it is said."""
 import ssl
 import subprocess
 
+import pytest
+
 from clusters import Cluster
 from expect import VERSION
-from harness import HOST, NATIVE, Skipped, check, equal, load_keys, main, missing_keys, wait_until
+from harness import HOST, Skipped, check, equal, load_keys, main, missing_keys, wait_until
 from processes import take_ports
 from resp import Client, tag_of
 from servers import Server
 from test_addresses import certificates, has_tls
 from test_follow import follow, restart_with_module, switch, wait_ready
+
+pytestmark = [pytest.mark.module_only("from a native cluster to the module"), pytest.mark.also_on("8.0")]
 
 SHARDS = 3
 KEYS = 1_000
@@ -22,8 +26,6 @@ RIGHTS = "+psync +replconf +ping +info +client +cluster +config|set"
 
 def native_cluster(adapt):
     """Three primaries and their replicas; `adapt` has the servers before they start."""
-    if NATIVE:
-        raise Skipped("from a native cluster to the module")
     cluster = Cluster(2 * SHARDS, config={"save": "3600 1"})
     for server in cluster:
         server.native = True
@@ -147,8 +149,6 @@ def test_tls():
 
 def test_tls_alone():
     """No server has a port without TLS."""
-    if NATIVE:
-        raise Skipped("from a native cluster to the module")
     cluster = Cluster(0)
     ca, certificate, key_file = certificates(cluster.folder)
     cluster.servers = [SecureServer(cluster.folder, f"n{i}", native=True) for i in range(2 * SHARDS)]
@@ -257,4 +257,4 @@ def test_users_and_settings():
 
 
 if __name__ == "__main__":
-    main(test_tls, test_tls_alone, test_users_and_settings)
+    main()

@@ -3,9 +3,13 @@
 import random
 import shutil
 
+import pytest
+
 from clusters import Cluster
-from harness import NATIVE, Skipped, check, equal, main, missing_keys, say, wait_until
+from harness import check, equal, main, missing_keys, say, wait_until
 from writer import load_keys
+
+pytestmark = pytest.mark.module_only("natively somebody has to create the cluster")
 
 LIMIT_S = 60
 SHARDS, REPLICAS = 3, 1
@@ -31,9 +35,8 @@ def wait_whole(servers, what):
     wait_until(lambda: followed(servers) == [REPLICAS] * SHARDS, what, LIMIT_S, every_s=0.2)
 
 
+@pytest.mark.smoke
 def test_servers_form_a_cluster():
-    if NATIVE:
-        raise Skipped("natively somebody has to create the cluster")
     with Cluster(SHARDS * (1 + REPLICAS) + 2) as cluster:
         first, later = cluster[:-2], cluster[-2:]
         everywhere = {
@@ -74,4 +77,4 @@ def test_servers_form_a_cluster():
 
 
 if __name__ == "__main__":
-    main(test_servers_form_a_cluster)
+    main()

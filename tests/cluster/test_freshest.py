@@ -3,9 +3,9 @@
 import os
 import time
 
+from clusters import new_primary
 from harness import Cluster, Writer, equal, main, missing_keys, say, wait_until
 from resp import tag_of
-from test_failover import new_primary
 
 ROUNDS = int(os.environ.get("VSWIM_ROUNDS", "20"))
 # What the stopped replica misses must not fit the socket buffers between it and its primary, or it would find the
@@ -64,4 +64,4 @@ def test_the_fresher_replica_wins():
 
 
 if __name__ == "__main__":
-    main(test_the_fresher_replica_wins)
+    main()

@@ -7,9 +7,11 @@ end of the old process; the test asserts that the successor's first write came w
 import signal
 import time
 
-from harness import NATIVE, Cluster, Skipped, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
+import pytest
+
+from clusters import new_primary
+from harness import Cluster, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
 from network import Network
-from test_failover import new_primary
 
 SAVE_KEYS, SAVE_KEY_DELAY_US = 1500, 3000  # 4.5 s at least
 LEASE_TTL_MS = 12_000
@@ -55,9 +57,8 @@ def hand_over(cluster, how, number):
     return victim, successor
 
 
+@pytest.mark.module_only("native 8.0 has no hand-over at its end")
 def test_shutdown_and_sigterm_hand_over():
-    if NATIVE:
-        raise Skipped("native 8.0 has no hand-over at its end")
     with Cluster(6, module_arguments=["lease-ttl-ms", LEASE_TTL_MS]).start() as cluster:
         cluster.create(replicas=1, limit_s=180)
         load_keys(cluster.addresses, SAVE_KEYS * 3 + 600)
@@ -97,6 +98,8 @@ def test_shutdown_of_a_replica_and_nowait():
         equal(missing_keys(cluster.addresses, writer.confirmed), [], "confirmed keys that are lost")
 
 
+@pytest.mark.namespaces
+@pytest.mark.smoke
 def test_shutdown_waits_for_a_replica_that_lags():
     """The server waits for its replicas at its end (shutdown-timeout), longer than the hand-over takes at most. Here the
     replica hears everything but the replication stream: it must not take over without what it lacks, and reads go on."""
@@ -140,9 +143,4 @@ def test_everybody_shuts_down_at_once():
 
 
 if __name__ == "__main__":
-    main(
-        test_shutdown_and_sigterm_hand_over,
-        test_shutdown_of_a_replica_and_nowait,
-        test_shutdown_waits_for_a_replica_that_lags,
-        test_everybody_shuts_down_at_once,
-    )
+    main()

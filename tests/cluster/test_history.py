@@ -1,9 +1,13 @@
 #!/usr/bin/python3
 """The judge of histories can say no: for everything that must never happen a small history in which it did, beside one in
 which it nearly did. No servers."""
+import pytest
+
 from harness import equal, main
 from history import EXECUTED, REPLICATED, Executed, History, Read, Term, Terms, Write, judge
 from history import NEVER
+
+pytestmark = pytest.mark.busy
 
 
 class FakeServer:
@@ -69,4 +73,4 @@ def test_losses():
 
 
 if __name__ == "__main__":
-    main(test_late_commands, test_order, test_losses)
+    main()

@@ -9,10 +9,15 @@ import re
 import shutil
 import subprocess
 
+import pytest
+
+from expect import SERVERS
 from harness import MODULE, ROOT, Cluster, Server, Skipped, check, equal, main, new_folder
 
+pytestmark = pytest.mark.smoke
+
 GLIBC = (2, 34)
-SERVER = "/usr/bin/valkey-server"
+PACKAGED = SERVERS / "8.0/usr/bin"  # Debian 12's own build, which runs on the machine's libraries
 
 
 def run(*words, **more):
@@ -35,9 +40,9 @@ def packages():
     return next(folder.glob("*.deb")), next(folder.glob("*.tar.gz"))
 
 
+@pytest.mark.no_sanitizer("the package must need no library but libc")
+@pytest.mark.root
 def test_a_cluster_where_only_the_package_is():
-    if os.geteuid() != 0 or not os.path.exists(SERVER):
-        raise Skipped("needs root, and Debian's valkey-server")
     deb, archive = packages()
     root = new_folder()
     run("tar", "-xzf", archive, "-C", root)
@@ -51,8 +56,9 @@ def test_a_cluster_where_only_the_package_is():
         check("valkey" in path and owner == "root/root" and mode[1:] in ("rwxr-xr-x", "rw-r--r--"), f"in the archive: {line}")
     needs_libc_alone(root / "usr/lib/valkey/modules/libvalkey_swim.so")
 
-    for program in (SERVER, "/usr/bin/env"):
-        for file in (program, *re.findall(r"(/\S+) \(0x", run("ldd", program))):
+    for program in (PACKAGED / "valkey-server", pathlib.Path("/usr/bin/env")):
+        shutil.copy(program, root / "usr/bin" / program.name)
+        for file in re.findall(r"(/\S+) \(0x", run("ldd", program)):
             place = root / file[1:]
             place.parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(file, place)
@@ -129,7 +135,7 @@ class Installed(Server):
         self.environment = {"LC_ALL": "C"}  # there are no others
 
     def program(self, name="valkey-server"):
-        return f"/usr/bin/{name}"
+        return f"/usr/bin/{name}" if name == "valkey-server" else str(PACKAGED / name)
 
     def write_config(self):
         path = pathlib.Path(super().write_config())
@@ -138,4 +144,4 @@ class Installed(Server):
 
 
 if __name__ == "__main__":
-    main(test_a_cluster_where_only_the_package_is, test_settings_survive, test_the_image)
+    main()

@@ -4,6 +4,8 @@ same fields in the same order, of the same types, and the same values once ids, 
 they stand for. What differs on purpose is listed here, with its reason."""
 import re
 
+import pytest
+
 from harness import Cluster, RespError, check, equal, main, say, settles, wait_until
 from resp import tag_of
 
@@ -152,6 +154,7 @@ def test_by_ip():
     compare_with({"availability-zone": "zone-1"})
 
 
+@pytest.mark.smoke
 def test_by_host_name():
     compare_with({"cluster-preferred-endpoint-type": "hostname"})
 
@@ -161,4 +164,4 @@ def test_unknown_endpoint():
 
 
 if __name__ == "__main__":
-    main(test_by_ip, test_by_host_name, test_unknown_endpoint)
+    main()

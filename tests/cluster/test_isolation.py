@@ -4,9 +4,13 @@ has begun. --rounds 50 is in docs/benchmarks.md."""
 import random
 import time
 
-from harness import NATIVE, VERSION, check, main, say
+import pytest
+
+from harness import NATIVE, check, main
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.busy]
 
 LEASE_S = 1.0
 
@@ -32,6 +36,7 @@ def isolate_rounds(title, rounds, cut, beside=True):
     tally.end()
 
 
+@pytest.mark.smoke
 def test_a_primary_isolated_with_one_client():
     isolate_rounds("isolated with clients", ROUNDS or 4, lambda network, primary: network.isolate(primary))
 
@@ -52,5 +57,4 @@ def test_a_primary_that_is_not_heard():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}, {VERSION}")
-    main(test_a_primary_isolated_with_one_client, test_a_primary_that_hears_nobody, test_a_primary_that_is_not_heard)
+    main()

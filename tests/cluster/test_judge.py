@@ -206,7 +206,4 @@ def test_true_histories():
 
 
 if __name__ == "__main__":
-    main(
-        test_registers, test_refusals_and_inventions, test_scripts_that_read_and_write, test_counters, test_queues, test_accounts,
-        test_streams, test_true_histories,
-    )  # fmt: skip
+    main()

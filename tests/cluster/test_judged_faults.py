@@ -16,13 +16,17 @@ import traceback
 from collections import Counter
 from datetime import datetime
 
+import pytest
+
 import judge_faults
-from harness import LIMIT_FACTOR, NATIVE, VERSION, Skipped, check, end_servers, main, say
+from harness import VERSION, Skipped, check, end_servers, main, say
 from history import now
 from judge import JUDGES, counted
 from judge_clients import KINDS, Crowd, Worker
 from network import COMPANION, CROWD, OPERATOR
 from rounds import SEED, option
+
+pytestmark = [pytest.mark.module_only("native cluster mode has no confirmed writes"), pytest.mark.namespaces, pytest.mark.busy]
 
 MINUTES = option("minutes", 2)
 CLIENTS = 30
@@ -136,8 +140,6 @@ class Play:
 
 
 def test_judged_faults():
-    if NATIVE:
-        raise Skipped("native cluster mode has no confirmed writes")
     findings, broken, rounds, end = [], [], 0, time.monotonic() + 60 * MINUTES
     seed = SEED
     while time.monotonic() < end:
@@ -162,5 +164,4 @@ def test_judged_faults():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}, {VERSION}, {MINUTES} minutes, limits x {LIMIT_FACTOR}")
-    main(test_judged_faults)
+    main()

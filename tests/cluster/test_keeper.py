@@ -9,9 +9,13 @@ import pathlib
 import re
 import signal
 
-from harness import MODULE, NATIVE, Cluster, RespError, Server, Skipped, check, equal, main, new_folder, say, wait_until
+import pytest
+
+from harness import MODULE, Cluster, RespError, Server, check, equal, main, new_folder, say, wait_until
 from rounds import option
 from thread_stop import LIBC, stopped_thread
+
+pytestmark = pytest.mark.module_only("native servers have no keeper")
 
 EVENTS = option("events", 300)
 
@@ -21,9 +25,11 @@ MEMORY_MAX_KB = 1000  # of both
 PR_SET_CHILD_SUBREAPER = 36
 
 
-def module_only():
-    if NATIVE:
-        raise Skipped("native servers have no keeper")
+@pytest.fixture(autouse=True, scope="module")
+def adopt_orphans():
+    LIBC.prctl(PR_SET_CHILD_SUBREAPER, 1)
+    yield
+    LIBC.prctl(PR_SET_CHILD_SUBREAPER, 0)
 
 
 def watchers():
@@ -59,7 +65,6 @@ def server(**config):
 
 
 def test_what_it_is():
-    module_only()
     alone = server()
     alone.start()
     equal(says(alone), "yes", "swim_keeper")
@@ -89,7 +94,6 @@ def test_what_it_is():
 
 def test_nothing_is_left_behind():
     """And the next start finds its ports free, at once."""
-    module_only()
     alone = server()
     ends = {
         "after kill -9": alone.kill,
@@ -112,7 +116,6 @@ def test_nothing_is_left_behind():
 
 
 def test_daemonized():
-    module_only()
     folder = new_folder()
     alone = Server(folder, "alone", config={"daemonize": "yes", "pidfile": folder / "pid"})
     alone.start(wait=False)
@@ -128,10 +131,8 @@ def test_daemonized():
     nobody_stays("after a daemon")
 
 
+@pytest.mark.root
 def test_process_1_of_a_container():
-    module_only()
-    if os.geteuid() != 0:
-        raise Skipped("only root makes a process namespace")
     alone = server()
     alone.inside = ["unshare", "--pid", "--fork", "--kill-child"]
     alone.start()
@@ -171,7 +172,6 @@ def misleading(alone):
 
 def test_a_living_server_misleads_nobody():
     """They say their words when they go, and never come back: so who is still there has said nothing."""
-    module_only()
     with Cluster(1, config={"appendonly": "yes", "hz": 100}) as cluster:  # it sees soon that a child has ended
         alone = cluster[0]
         alone.modules = [MODULE.parent / "other_module.so"]
@@ -187,7 +187,6 @@ def test_a_living_server_misleads_nobody():
 
 def test_a_child_that_saves_on_keeps_nobody_waiting():
     """It has copies of all sockets, and lives for seconds more."""
-    module_only()
     with Cluster(1, config={"rdb-key-save-delay": 500}).start() as cluster:  # microseconds
         alone = cluster[0]
         alone.call("DEBUG", "POPULATE", 100000)
@@ -207,8 +206,4 @@ def test_a_child_that_saves_on_keeps_nobody_waiting():
 
 
 if __name__ == "__main__":
-    LIBC.prctl(PR_SET_CHILD_SUBREAPER, 1)
-    main(
-        test_what_it_is, test_nothing_is_left_behind, test_daemonized, test_process_1_of_a_container,
-        test_a_living_server_misleads_nobody, test_a_child_that_saves_on_keeps_nobody_waiting,
-    )  # fmt: skip
+    main()

@@ -88,4 +88,4 @@ def test_counts_and_lists_are_those_of_a_scan():
 
 
 if __name__ == "__main__":
-    main(test_counts_and_lists_are_those_of_a_scan)
+    main()

@@ -4,11 +4,15 @@ is lost, and there are never two primaries. bench/kills.py has the waits of 200 
 import random
 import signal
 
+import pytest
+
 from clusters import survives_a_loss
-from harness import NATIVE, Skipped, check, main, say, wait_until
+from harness import check, main, say, wait_until
 from history import now
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally
+
+pytestmark = [pytest.mark.module_only("a native cluster needs most of its primaries"), pytest.mark.namespaces]
 
 WATCH_S = 1.5  # longer than a lease
 
@@ -77,8 +81,6 @@ def one_round(network, rng, tally, choose, machines=False, limit_s=60):
 
 
 def play(sizes, choices, **config):
-    if NATIVE:
-        raise Skipped("a native cluster needs most of its primaries")
     rng, tally = random.Random(SEED), Tally(f"kills at once, shards of {sizes}")
     with Network(sum(sizes), config=config).start() as network:
         form(network, sizes)
@@ -105,5 +107,4 @@ def test_drawn_by_the_seed():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}")
-    main(test_shards_of_two_with_a_secret, test_drawn_by_the_seed)
+    main()

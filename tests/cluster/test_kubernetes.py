@@ -3,10 +3,14 @@
 volumes that stay or are lost."""
 import shutil
 
+import pytest
+
 from clusters import survives_a_loss
-from harness import MODULE, NATIVE, ROOT, Skipped, check, equal, main, missing_keys, say, wait_until
+from harness import MODULE, ROOT, check, equal, main, missing_keys, say, wait_until
 from network import PREFIX, Network, run
 from writer import load_keys
+
+pytestmark = [pytest.mark.module_only("the manifest is about the module"), pytest.mark.namespaces]
 
 CONTRIB = ROOT / "contrib/kubernetes"
 VOLUME = ("appendonlydir", "nodes.conf.swim", "nodes.conf.swim.histories", "nodes.conf.swim.lock", "nodes.conf.swim.marks")
@@ -122,8 +126,6 @@ def wait_whole(pods):
 def test_pods():
     """They form a cluster. All pods are replaced at once; a replica loses its volume, and a primary; six become eight, six
     again, and eight; then all are replaced one after the other. Nobody types a command."""
-    if NATIVE:
-        raise Skipped("the manifest is about the module")
     with Pods(6, most=8) as pods:
         pods.start()
         wait_whole(pods)
@@ -154,4 +156,4 @@ def test_pods():
 
 
 if __name__ == "__main__":
-    main(test_pods)
+    main()

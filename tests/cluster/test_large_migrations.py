@@ -4,10 +4,14 @@ import os
 import threading
 import time
 
-from harness import NATIVE, Cluster, Skipped, check, equal, main, say, wait_until
+import pytest
+
+from harness import Cluster, check, equal, main, say, wait_until
 from load import NOT_YET
 from resp import RespError, tag_of
 from test_migrate_slots import keys_in, migrate, noise, wait_ended
+
+pytestmark = pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 
 LARGE_BYTES = 24_000_000
 FIELDS = 260_000  # so many, and twice as many elements of a list, travel in pieces
@@ -56,8 +60,6 @@ def shards_of(cluster):
 
 
 def test_large_values_move_while_they_change():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(2).start() as cluster:
         (source, slots), (target, _) = shards_of(cluster)
         tag = tag_of(slots[0])
@@ -100,8 +102,6 @@ def test_large_values_move_while_they_change():
 
 
 def test_nobody_is_told_of_deletions_that_are_none():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(2, config={"notify-keyspace-events": "KEA"}).start() as cluster:
         (source, slots), (target, _) = shards_of(cluster)
         tag = tag_of(slots[0])
@@ -133,8 +133,6 @@ def test_nobody_is_told_of_deletions_that_are_none():
 
 
 def test_a_full_target_evicts_or_refuses():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(2).start() as cluster:
         (source, slots), (target, others) = shards_of(cluster)
         tag, other = tag_of(slots[0]), tag_of(others[0])
@@ -156,8 +154,4 @@ def test_a_full_target_evicts_or_refuses():
 
 
 if __name__ == "__main__":
-    main(
-        test_large_values_move_while_they_change,
-        test_nobody_is_told_of_deletions_that_are_none,
-        test_a_full_target_evicts_or_refuses,
-    )
+    main()

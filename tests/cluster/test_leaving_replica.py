@@ -5,7 +5,9 @@ import contextlib
 import signal
 import threading
 
-from harness import NATIVE, Cluster, Skipped, check, equal, load_keys, main, say, wait_until
+import pytest
+
+from harness import Cluster, check, equal, load_keys, main, say, wait_until
 
 ROUNDS = 5
 
@@ -38,9 +40,8 @@ def two_pairs():
         yield cluster, primary, replica
 
 
+@pytest.mark.module_only("REPLICATE NO ONE of 9.x and orders of ours")
 def test_a_replica_that_leaves_and_comes_back_is_synced_anew():
-    if NATIVE:
-        raise Skipped("REPLICATE NO ONE of 9.x and orders of ours")
     with two_pairs() as (cluster, primary, replica):
         for number in range(ROUNDS):
             comes_back(
@@ -49,10 +50,9 @@ def test_a_replica_that_leaves_and_comes_back_is_synced_anew():
             say(f"round {number}")
 
 
+@pytest.mark.module_only("REPLICATE NO ONE of 9.x and orders of ours")
 def test_a_replica_that_waits_long_for_its_new_shard_is_not_cut_off():
     """What follows from the first command ends every wait in the server's words, and has to wait for the second."""
-    if NATIVE:
-        raise Skipped("REPLICATE NO ONE of 9.x and orders of ours")
     with two_pairs() as (cluster, _, replica):
         other = cluster[1]
         orders = ["CLUSTER", "REPLICATE", "NO", "ONE"], ["CLUSTER", "REPLICATE", other.id()]
@@ -64,9 +64,8 @@ def test_a_replica_that_waits_long_for_its_new_shard_is_not_cut_off():
         cluster.wait_ok()
 
 
+@pytest.mark.module_only("natively MEET does not wait")
 def test_meet_right_after_reset_is_answered():
-    if NATIVE:
-        raise Skipped("natively MEET does not wait")
     with two_pairs() as (cluster, primary, replica):
         for number in range(ROUNDS):
             say(f"round {number}")
@@ -75,9 +74,8 @@ def test_meet_right_after_reset_is_answered():
             comes_back(cluster, replica, primary, ["CLUSTER", "REPLICATE", primary.id()])
 
 
+@pytest.mark.module_only("natively the keys of the former shard come back and are deleted then")
 def test_what_a_replica_left_behind_is_not_in_its_append_only_file():
-    if NATIVE:
-        raise Skipped("natively the keys of the former shard come back and are deleted then")
     with two_pairs() as (cluster, _, replica):
         for server in cluster:
             equal(server.call("CONFIG", "SET", "appendonly", "yes"), "OK", "an append-only file")
@@ -90,9 +88,4 @@ def test_what_a_replica_left_behind_is_not_in_its_append_only_file():
 
 
 if __name__ == "__main__":
-    main(
-        test_a_replica_that_leaves_and_comes_back_is_synced_anew,
-        test_a_replica_that_waits_long_for_its_new_shard_is_not_cut_off,
-        test_meet_right_after_reset_is_answered,
-        test_what_a_replica_left_behind_is_not_in_its_append_only_file,
-    )
+    main()

@@ -1,16 +1,18 @@
 #!/usr/bin/python3
 """A primary that lost its state file comes back as a stranger, empty, at the address that its replica still follows. The
 replica keeps its data and takes over."""
+import pytest
+
 from clusters import Cluster
-from harness import NATIVE, Skipped, check, equal, main, missing_keys, say, wait_until
+from harness import check, equal, main, missing_keys, say, wait_until
 from writer import load_keys
+
+pytestmark = pytest.mark.module_only("natively the replica syncs from whoever is there")
 
 LIMIT_S = 90
 
 
 def test_a_replica_gets_nothing_from_a_stranger():
-    if NATIVE:
-        raise Skipped("natively the replica syncs from whoever is there")
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
         keys = load_keys(cluster.addresses, 600)
@@ -30,4 +32,4 @@ def test_a_replica_gets_nothing_from_a_stranger():
 
 
 if __name__ == "__main__":
-    main(test_a_replica_gets_nothing_from_a_stranger)
+    main()

@@ -4,19 +4,22 @@ as one of them is back; the other shards do not notice. Losing most primaries at
 import random
 import time
 
-from harness import NATIVE, VERSION, Skipped, check, equal, main, say, wait_until
+import pytest
+
+from harness import NATIVE, check, equal, main, say, wait_until
 from faults import witness_of, witnesses_of
 from history import now
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally
 
+pytestmark = pytest.mark.namespaces
+
 CONFIG = {"cluster-require-full-coverage": "no", "appendonly": "yes", "appendfsync": "always"}
 
 
+@pytest.mark.module_only("a native shard has no voters of its own")
 def test_loss_of_a_majority():
     """Once the witness comes back first, once the replica; the primary lives on all the time."""
-    if NATIVE:
-        raise Skipped("a native shard has no voters of its own")
     rng, tally = random.Random(SEED), Tally("loss of a majority")
     with Network(6, config=CONFIG | {"swim.tolerated-losses": 1}).start() as network:
         network.create(replicas=1)
@@ -86,5 +89,4 @@ def test_most_primaries_at_once():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}, {VERSION}")
-    main(test_loss_of_a_majority, test_most_primaries_at_once)
+    main()

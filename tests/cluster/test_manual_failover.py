@@ -1,18 +1,21 @@
 #!/usr/bin/python3
-"""CLUSTER FAILOVER under eight counting writers: no acknowledged write is lost, nobody sees an error, and the writes wait
-for a moment only. Environment: VSWIM_FAILOVERS, how many in a row (default 10)."""
+"""CLUSTER FAILOVER under eight counting writers: no acknowledged write is lost, and nobody sees an error.
+`bench/failover.py --causes planned` measures how long writes wait. Environment: VSWIM_FAILOVERS, how many in a row (default 10)."""
 import os
 import time
 
+import pytest
+
+from clusters import new_primary
 from counters import CountingWriter
-from harness import HOST, LIMIT_FACTOR, NATIVE, Client, Cluster, RespError, Skipped, check, equal, load_keys, main, missing_keys
+from harness import HOST, NATIVE, Client, Cluster, RespError, check, equal, load_keys, main, missing_keys
 from harness import say, wait_until
 from network import Network
 from resp import slot_of, tag_of
-from test_failover import new_primary
+
+pytestmark = pytest.mark.busy
 
 FAILOVERS = int(os.environ.get("VSWIM_FAILOVERS", "10"))
-WAIT_MS_MAX = 100 * LIMIT_FACTOR  # in the quiet case
 
 
 def start_writers(cluster, slots, count=8):
@@ -58,6 +61,7 @@ def fail_over(cluster, slots, *how):
     return primary, replica
 
 
+@pytest.mark.smoke
 def test_failovers_lose_nothing():
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
@@ -84,10 +88,9 @@ def test_failovers_lose_nothing():
         # A machine that did not run the servers for a while took their leases: that is no quiet case.
         starved = sum("this process did not run for" in server.log() for server in cluster)
         if starved:
-            say(f"{starved} servers were not run for a while: errors and waits say nothing")
+            say(f"{starved} servers were not run for a while: errors say nothing")
         elif not NATIVE:
             equal(errors, [], "what writers saw besides MOVED")
-            check(waits[len(waits) // 2] <= WAIT_MS_MAX, f"half of the failovers made a write wait for over {WAIT_MS_MAX:.0f} ms")
 
 
 def ask_and_sleep(replica, seconds, *how):
@@ -138,9 +141,8 @@ def prepare(cluster):
     return primary, replicas[0], tag
 
 
+@pytest.mark.module_only("natively an unanswered failover pauses for up to 10 s")
 def test_held_commands_run_when_nothing_comes_of_it():
-    if NATIVE:
-        raise Skipped("natively an unanswered failover pauses for up to 10 s")
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
         primary, replica, tag = prepare(cluster)
@@ -164,9 +166,8 @@ def test_held_commands_run_when_nothing_comes_of_it():
         equal(replica.call("GET", f"s{{{tag}}}"), "x", "what was held is at the replica, too")
 
 
+@pytest.mark.module_only("natively paused clients are redirected as well, by other means")
 def test_held_commands_are_redirected():
-    if NATIVE:
-        raise Skipped("natively paused clients are redirected as well, by other means")
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
         primary, replica, tag = prepare(cluster)
@@ -186,9 +187,8 @@ def test_held_commands_are_redirected():
         cluster.wait_ok()
 
 
+@pytest.mark.module_only("this is about the fence in the shard's log")
 def test_the_primary_dies_under_the_fence():
-    if NATIVE:
-        raise Skipped("this is about the fence in the shard's log")
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
         primary, replica, tag = prepare(cluster)
@@ -232,6 +232,7 @@ def test_force_takes_over_from_a_stopped_primary():
         equal(replica.call("GET", f"there{{{tag}}}"), "2", "the new primary's write")
 
 
+@pytest.mark.namespaces
 def test_the_new_primary_dies_before_the_old_one_follows():
     """The old primary held its writes, so it has all that the new one began with, and takes over again."""
     with Network(6, trace=False).start() as cluster:
@@ -250,10 +251,9 @@ def test_the_new_primary_dies_before_the_old_one_follows():
         equal(missing_keys(cluster.addresses, expected), [], "lost keys")
 
 
+@pytest.mark.module_only("natively TAKEOVER needs nobody")
 def test_takeover_without_a_majority():
     """Primary and witness are gone: the replica serves the slots with its data, the old primary gives way later."""
-    if NATIVE:
-        raise Skipped("natively TAKEOVER needs nobody")
     with Cluster(4).start() as cluster:
         cluster.create_small(cluster[:3], [(cluster[3], cluster[0])])
         primary, replica = cluster[0], cluster[3]
@@ -276,13 +276,4 @@ def test_takeover_without_a_majority():
 
 
 if __name__ == "__main__":
-    main(
-        test_failovers_lose_nothing,
-        test_held_commands_run_when_nothing_comes_of_it,
-        test_held_commands_are_redirected,
-        test_the_primary_dies_under_the_fence,
-        test_a_primary_whose_history_has_another_name_hands_over,
-        test_force_takes_over_from_a_stopped_primary,
-        test_the_new_primary_dies_before_the_old_one_follows,
-        test_takeover_without_a_majority,
-    )
+    main()

@@ -7,7 +7,9 @@ import re
 import subprocess
 import urllib.request
 
-from harness import HOST, NATIVE, ROOT, Cluster, Server, Skipped, check, equal, main, new_folder, wait_until
+import pytest
+
+from harness import HOST, ROOT, Cluster, Server, check, equal, main, new_folder, wait_until
 from processes import spawn, take_port
 from test_addresses import certificates, has_tls
 
@@ -54,10 +56,10 @@ def primaries(metrics):
     return {node for node, (serves, _) in metrics["primary"].items() if serves}
 
 
+@pytest.mark.module_only("about the module")
+@pytest.mark.smoke
 def test_a_shard_dies():
     """First its replica, which is when the alert has to come, then its primary."""
-    if NATIVE:
-        raise Skipped("about the module")
     cluster = Cluster(4)
     tls = has_tls(cluster[0])
     if tls:
@@ -146,4 +148,4 @@ def test_a_server_without_the_module():
 
 
 if __name__ == "__main__":
-    main(test_a_shard_dies, test_wrong_input, test_a_server_without_the_module)
+    main()

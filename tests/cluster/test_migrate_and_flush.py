@@ -4,9 +4,13 @@ copy that came to nothing leaves no keys behind, also when the primary that gave
 import signal
 import time
 
-from harness import NATIVE, Cluster, RespError, Skipped, check, equal, main, say, wait_until
+import pytest
+
+from harness import Cluster, RespError, check, equal, main, say, wait_until
 from resp import tag_of
 from test_migrate_slots import migrate, migrations, noise, two_shards, wait_ended
+
+pytestmark = [pytest.mark.module_only("8.0 has no MIGRATESLOTS"), pytest.mark.also_on("8.0")]
 
 KEYS = 300
 TRIES = 150
@@ -57,8 +61,6 @@ def stop_behind_the_fence(source, target, slot):
 
 def test_flushall_waits_behind_the_fence():
     """Natively the pause at the end of a slot's migration holds FLUSHALL as every other write."""
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         slot, other = slots[0], tag_of(slots[1])
@@ -111,8 +113,6 @@ def migrate_a_part(source, target, slot):
 
 
 def test_flushall_of_the_target_ends_the_migration():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4, config={"swim.migration-bytes-per-second": 300_000}).start() as cluster:
         (source, slots), (target, others) = two_shards(cluster)
         slot = slots[0]
@@ -128,8 +128,6 @@ def test_flushall_of_the_target_ends_the_migration():
 
 def test_flushall_of_the_source_ends_the_migration():
     """All of the keys go, on both sides, and what is written afterwards stays at the source."""
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4, config={"swim.migration-bytes-per-second": 300_000}).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         slot = slots[0]
@@ -144,8 +142,6 @@ def test_flushall_of_the_source_ends_the_migration():
 
 def test_an_abandoned_copy_is_dropped_by_the_successor():
     """The target runs out of memory, gives up, and dies while it drops what it has of the copy."""
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     count = 40_000
     with Cluster(4, config={"swim.migration-bytes-per-second": 2_000_000}).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
@@ -175,9 +171,4 @@ def test_an_abandoned_copy_is_dropped_by_the_successor():
 
 
 if __name__ == "__main__":
-    main(
-        test_flushall_waits_behind_the_fence,
-        test_flushall_of_the_target_ends_the_migration,
-        test_flushall_of_the_source_ends_the_migration,
-        test_an_abandoned_copy_is_dropped_by_the_successor,
-    )
+    main()

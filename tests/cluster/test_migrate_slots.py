@@ -4,10 +4,11 @@ Environment: VSWIM_MIGRATIONS, how many of one slot in a row (default 10)."""
 import os
 import time
 
-from harness import Cluster, Skipped, check, equal, main, say, wait_until
-from harness import NATIVE
-from module_server import Client
+import pytest
+
+from harness import Cluster, check, equal, main, say, wait_until
 from resp import RespError, slot_of, tag_of
+from resp3 import Client
 
 MIGRATIONS = int(os.environ.get("VSWIM_MIGRATIONS", "10"))
 FINAL = ("success", "failed", "cancelled")
@@ -90,9 +91,9 @@ def fill(server, slot):
     return [key(n) for n in ("string", "volatile", "list", "set", "zset", "hash", "hll", "stream")]
 
 
+@pytest.mark.module_only("8.0 has no MIGRATESLOTS")
+@pytest.mark.smoke
 def test_every_type_moves_with_its_expiry():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         moved = slots[:101]
@@ -119,10 +120,9 @@ def test_every_type_moves_with_its_expiry():
         cluster.wait_ok()
 
 
+@pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 def test_stream_groups_change_while_they_move():
     """XACK raises no notification: what happened to a group during the copy is there afterwards."""
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4, config={"swim.migration-bytes-per-second": 200_000}).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         tag = tag_of(slots[0])
@@ -147,10 +147,9 @@ def test_stream_groups_change_while_they_move():
         say(f"{acknowledged} acknowledged on the way")
 
 
+@pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 def test_clients_wait_and_are_sent_on():
     """Who writes, waits in BLPOP or has queued a MULTI while its slot moves: nothing is half done, each is redirected."""
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         tag = tag_of(slots[0])
@@ -182,11 +181,10 @@ def write_until_moved(connection, counter, last):
         last = reply
 
 
+@pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 def test_order_holds_there_and_back():
     """One writer follows a counter through many migrations, the first of them while the replicas still sync: each of
     its answers is one more than the last, and whoever asks the old owner after an answer of the new one is redirected."""
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         counter = f"counter{{{tag_of(slots[0])}}}"
@@ -221,9 +219,8 @@ def test_order_holds_there_and_back():
             check(str(reply) == str(last) or str(reply).startswith("MOVED"), f"a replica tells {reply}, not {last}")
 
 
+@pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 def test_cancel_and_refusals():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4, config={"swim.migration-bytes-per-second": 100_000}).start() as cluster:
         (source, slots), (target, others) = two_shards(cluster)
         tag = tag_of(slots[0])
@@ -264,9 +261,8 @@ def test_cancel_and_refusals():
 
 
 
+@pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 def test_held_before_the_fence_the_copy_follows_and_is_not_seen():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4).start() as cluster:
         (source, slots), (target, others) = two_shards(cluster)
         tag, other = tag_of(slots[0]), tag_of(others[0])
@@ -312,9 +308,8 @@ def write_under_a_slow_script(source, target, slots):
     wait_until(lambda: migrations(source)[0]["state"] in FINAL, "the migration has ended")
 
 
+@pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 def test_a_fence_is_cancelled_and_a_failover_by_hand_ends_the_copy():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     with Cluster(4).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         replica = next(replicas[0] for primary, replicas, _ in cluster.shards() if primary is target)
@@ -341,9 +336,8 @@ def test_a_fence_is_cancelled_and_a_failover_by_hand_ends_the_copy():
         equal(source.call("GET", key), "v", "the source serves it")
 
 
+@pytest.mark.versions("9.1", reason="only the valkey-cli of 9.1 moves whole slots")
 def test_valkey_cli_moves_whole_slots():
-    if os.environ.get("VSWIM_SERVER_VERSION") != "9.1":
-        raise Skipped("valkey-cli of 9.1 only knows how")
     with Cluster(4).start() as cluster:
         (source, slots), (target, _) = two_shards(cluster)
         waits = source.connect(timeout_s=60)
@@ -359,13 +353,4 @@ def test_valkey_cli_moves_whole_slots():
 
 
 if __name__ == "__main__":
-    main(
-        test_every_type_moves_with_its_expiry,
-        test_stream_groups_change_while_they_move,
-        test_clients_wait_and_are_sent_on,
-        test_order_holds_there_and_back,
-        test_cancel_and_refusals,
-        test_held_before_the_fence_the_copy_follows_and_is_not_seen,
-        test_a_fence_is_cancelled_and_a_failover_by_hand_ends_the_copy,
-        test_valkey_cli_moves_whole_slots,
-    )
+    main()

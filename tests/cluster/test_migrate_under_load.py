@@ -4,9 +4,13 @@ while primaries are killed: a migration that a death ends is asked for again. No
 no TRYAGAIN is answered.
 
   --rounds N   (default 1)      --slots N   moved per direction (default 400)     --seed N"""
-from harness import NATIVE, Skipped, check, equal, main
+import pytest
+
+from harness import check, equal, main
 from load_rounds import options, play
 from slot_migrations import Migrations
+
+pytestmark = [pytest.mark.module_only("8.0 has no MIGRATESLOTS"), pytest.mark.busy]
 
 SLOTS_WITH_KEYS = 60
 OPTIONS = options(rounds=1, slots=400)
@@ -18,10 +22,8 @@ def judge(total):
 
 
 def test_slots_migrate_under_load_while_primaries_die():
-    if NATIVE:
-        raise Skipped("8.0 has no MIGRATESLOTS")
     play(OPTIONS, Migrations, SLOTS_WITH_KEYS, judge)
 
 
 if __name__ == "__main__":
-    main(test_slots_migrate_under_load_while_primaries_die)
+    main()

@@ -5,11 +5,15 @@ import random
 import sys
 import time
 
+import pytest
+
 import faults
-from harness import VERSION, main, say
+from harness import main, say
 from history import now
 from network import Network
 from rounds import ROUNDS, SEED, Round, Tally
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.busy]
 
 # What everybody's death at once must not lose is on every disk before it is acknowledged.
 CONFIG = {"appendonly": "yes", "appendfsync": "always", "repl-backlog-size": "1mb"}
@@ -67,5 +71,4 @@ def test_loss_and_jitter():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}, {VERSION}")
-    main(test_mixed_faults, test_loss_and_jitter)
+    main()

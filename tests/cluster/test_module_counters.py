@@ -1,12 +1,14 @@
 #!/usr/bin/python3
 """Keys per slot are exact after every kind of write, against a scan; GETKEYSINSLOT lists what is there."""
 import random
-import sys
 import time
 
-from module_server import VERSIONS, Checks, Server, serve_all_slots, wait_until
+import pytest
 
-check = Checks()
+from harness import check, equal, main, wait_until
+from single_node import SingleNode, serve_all_slots
+
+pytestmark = pytest.mark.also_on("8")
 
 
 def slot_table():
@@ -48,7 +50,7 @@ def exact(c, what):
         c.send("CLUSTER", "COUNTKEYSINSLOT", slot)
     got = {slot: c.read() for slot in slots}
     wrong = {slot: (got[slot], len(counted.get(slot, ()))) for slot in slots if got[slot] != len(counted.get(slot, ()))}
-    check(f"counters are exact after {what} ({sum(len(k) for k in counted.values())} keys)", not wrong, wrong)
+    check(not wrong, f"counters are exact after {what} ({sum(len(k) for k in counted.values())} keys): {wrong}")
     return counted
 
 
@@ -90,9 +92,9 @@ def raw_dump(c, key):
     return c._bytes(int(c._line()[1:]))
 
 
-def run(version):
-    print(f"-- valkey {version}")
-    with Server(version) as server:
+@pytest.mark.smoke
+def test_counters_are_exact():
+    with SingleNode() as server:
         c = serve_all_slots(server)
         exact(c, "nothing")
         writes(c)
@@ -108,27 +110,27 @@ def run(version):
         time.sleep(0.05)
         for i in range(1, 3000, 6):
             c("GET", f"key{i}")  # lazy expiry of half of them; the cycle takes the rest
-        wait_until(lambda: c("DBSIZE") < 1100, 10)
+        wait_until(lambda: c("DBSIZE") < 1100, "the keys expire")
         counted = exact(c, "deletes and expiry")
 
         slot, keys = max(counted.items(), key=lambda item: len(item[1]))
-        check.equal("GETKEYSINSLOT lists a slot", set(c("CLUSTER", "GETKEYSINSLOT", slot, 1000)), keys)
-        check.equal("GETKEYSINSLOT honours its count", len(c("CLUSTER", "GETKEYSINSLOT", slot, 1)), 1)
+        equal(set(c("CLUSTER", "GETKEYSINSLOT", slot, 1000)), keys, "GETKEYSINSLOT lists a slot")
+        equal(len(c("CLUSTER", "GETKEYSINSLOT", slot, 1)), 1, "GETKEYSINSLOT honours its count")
         gone = next(iter(keys))
         c("DEL", gone)
-        check.equal("a deleted key leaves the list", set(c("CLUSTER", "GETKEYSINSLOT", slot, 1000)), keys - {gone})
+        equal(set(c("CLUSTER", "GETKEYSINSLOT", slot, 1000)), keys - {gone}, "a deleted key leaves the list")
         c("SET", gone, "1")
-        check.equal("a new key joins it", set(c("CLUSTER", "GETKEYSINSLOT", slot, 1000)), keys)
+        equal(set(c("CLUSTER", "GETKEYSINSLOT", slot, 1000)), keys, "a new key joins it")
         of_u = ("CLUSTER", "GETKEYSINSLOT", slot_of("{u}"), 1000)
         c("MSET", "{u}a", "1", "{u}b", "1", "{u}c", "1", "{u}d", "1")
         c(*of_u)
         c("COPY", "{u}a", "{u}b", "REPLACE")
         c("RESTORE", "{u}c", "0", raw_dump(c, "{u}a"), "REPLACE")
         c("RENAME", "{u}a", "{u}d")
-        check.equal("a key that was replaced stays in it", set(c(*of_u)), {"{u}b", "{u}c", "{u}d"})
+        equal(set(c(*of_u)), {"{u}b", "{u}c", "{u}d"}, "a key that was replaced stays in it")
         c("MULTI")
         c("CLUSTER", "GETKEYSINSLOT", slot, 1000)
-        check.equal("inside a transaction too", set(c("EXEC")[0]), keys)
+        equal(set(c("EXEC")[0]), keys, "inside a transaction too")
 
         c("DEBUG", "RELOAD")
         exact(c, "DEBUG RELOAD")
@@ -144,9 +146,8 @@ def run(version):
         writes(c)
         c("FLUSHDB", "ASYNC")
         exact(c, "FLUSHDB ASYNC")
-        check.equal("an emptied slot lists nothing", c("CLUSTER", "GETKEYSINSLOT", slot, 10), [])
+        equal(c("CLUSTER", "GETKEYSINSLOT", slot, 10), [], "an emptied slot lists nothing")
 
 
-for one in VERSIONS if len(sys.argv) < 2 else sys.argv[1:]:
-    run(one)
-check.finish()
+if __name__ == "__main__":
+    main()

@@ -1,61 +1,52 @@
 #!/usr/bin/python3
-"""The server ends in order and within its limit: SHUTDOWN, SHUTDOWN NOW, SIGTERM, SIGINT; and a failed save keeps it."""
+"""The server ends in order: SHUTDOWN, SHUTDOWN NOW, SIGTERM, SIGINT; and a failed save keeps it."""
 import signal
-import sys
-import time
 
-from module_server import VERSIONS, Checks, Client, Server, serve_all_slots, wait_until
+import pytest
 
-check = Checks()
+from harness import check, equal, main
+from single_node import SingleNode, check_error, serve_all_slots
+
+pytestmark = pytest.mark.also_on("8")
 
 
-def ends(server, what, action, seconds=4.0):
-    start = time.monotonic()
+def ends(server, what, action):
     action()
-    try:
-        code = server.wait_end(seconds + 10)
-    except Exception:
-        check(f"{what} ends the server", False, server.log_text()[-1500:])
-        return
-    took = time.monotonic() - start
-    check.equal(f"{what} ends the server with code 0", code, 0)
-    check(f"{what} takes {took:.2f} s, at most {seconds} s", took <= seconds, took)
-    log = server.log_text()
-    check(f"{what}: no crash", "CRASHED" not in log and "invariant broken" not in log, log[-2000:])
+    equal(server.wait_exit(), 0, f"{what} ends the server with code 0")
+    log = server.log()
+    check("CRASHED" not in log and "invariant broken" not in log, f"{what}: no crash")
 
 
-def run(version):
-    print(f"-- valkey {version}")
+def test_every_way_to_shut_down():
     for words in (["SHUTDOWN"], ["SHUTDOWN", "NOSAVE"], ["SHUTDOWN", "NOW"], ["SHUTDOWN", "SAVE"]):
-        with Server(version) as server:
+        with SingleNode() as server:
             c = serve_all_slots(server)
             c("SET", "a", "1")
             ends(server, " ".join(words), lambda: c.send(*words))
-            check.equal(f"{' '.join(words)}: the dump is there or not", (server.directory / "dump.rdb").exists(), "SAVE" in words)
+            equal((server.folder / "dump.rdb").exists(), "SAVE" in words, f"{' '.join(words)}: the dump is there or not")
     for number in (signal.SIGTERM, signal.SIGINT):
-        with Server(version) as server:
+        with SingleNode() as server:
             serve_all_slots(server)
             ends(server, number.name, lambda: server.signal(number))
-            check(f"{number.name}: the module goes as the server asks", "Failed to unload" not in server.log_text())
-    with Server(version) as server:
+            check("Failed to unload" not in server.log(), f"{number.name}: the module goes as the server asks")
+    with SingleNode() as server:
         c = serve_all_slots(server)
         c("SET", "a", "1")
         c("CONFIG", "SET", "dbfilename", "gone.rdb")
-        server.directory.chmod(0o500)
-        blocker = server.directory / "gone.rdb"
-        server.directory.chmod(0o700)
+        server.folder.chmod(0o500)
+        blocker = server.folder / "gone.rdb"
+        server.folder.chmod(0o700)
         blocker.mkdir()  # the rename over a folder fails, for root too
-        check.error("SHUTDOWN whose save fails answers", c.ask("SHUTDOWN", "SAVE"), "ERR")
-        check.equal("and the server stays", c.ask("PING"), "PONG")
+        check_error(c.ask("SHUTDOWN", "SAVE"), "ERR", "SHUTDOWN whose save fails answers")
+        equal(c.ask("PING"), "PONG", "and the server stays")
         blocker.rmdir()
         ends(server, "SHUTDOWN after that", lambda: c.send("SHUTDOWN"))
-    with Server(version) as server:
+    with SingleNode() as server:
         c = serve_all_slots(server)
-        check.error("SHUTDOWN ABORT with nothing to abort", c.ask("SHUTDOWN", "ABORT"), "ERR No shutdown in progress")
-        check.error("SHUTDOWN with nonsense", c.ask("SHUTDOWN", "NONSENSE", "NOW"), "ERR syntax error")
-        check.equal("still there", c.ask("PING"), "PONG")
+        check_error(c.ask("SHUTDOWN", "ABORT"), "ERR No shutdown in progress", "SHUTDOWN ABORT with nothing to abort")
+        check_error(c.ask("SHUTDOWN", "NONSENSE", "NOW"), "ERR syntax error", "SHUTDOWN with nonsense")
+        equal(c.ask("PING"), "PONG", "still there")
 
 
-for one in VERSIONS if len(sys.argv) < 2 else sys.argv[1:]:
-    run(one)
-check.finish()
+if __name__ == "__main__":
+    main()

@@ -1,16 +1,17 @@
 #!/usr/bin/python3
 """A process that was stopped past its lease acknowledges nothing late: pipelined commands are refused or cut off."""
-import pathlib
 import signal
 import socket
-import sys
 import time
-import types
+
+import pytest
 
 from history import executions
-from module_server import MODULE, VERSIONS, Checks, ReplyError, Server, serve_all_slots, wait_until
+from harness import MODULE, VERSION, check, equal, main, wait_until
+from resp3 import ReplyError
+from single_node import SingleNode, serve_all_slots
 
-check = Checks()
+pytestmark = pytest.mark.busy
 
 
 def stopped_with_a_pipeline(server):
@@ -87,7 +88,7 @@ def late_write(server, transaction):
     c, bystander = server.client(), server.client()
     its_id = str(bystander("CLIENT", "ID"))
     # The server learns a moment after the client that an I/O thread has written a reply.
-    wait_until(lambda: " obl=0 " in c("CLIENT", "LIST", "ID", its_id), 30)
+    wait_until(lambda: " obl=0 " in c("CLIENT", "LIST", "ID", its_id), "the reply is written")
     if transaction:
         c("MULTI")
         c("EVAL", LATE_SCRIPT, "1", "late", "1")
@@ -120,25 +121,23 @@ def counter(server, name):
     return int(server.client()("INFO", "swim").split(f"swim_{name}:")[1].split("\r")[0])
 
 
-def run(version, configuration, traced=True):
+def run(configuration, traced=True):
     """Beside the module that traces, the fence hears of every write; alone it does not."""
-    print(f"-- valkey {version}", *configuration, "" if traced else "alone")
-    server = Server(version, configuration)
+    server = SingleNode(configuration)
     if traced:
-        server.configuration.append(f"loadmodule {pathlib.Path(MODULE).parent}/trace_module.so {server.directory}")
+        server.config["loadmodule"] = f"{MODULE.parent}/trace_module.so {server.folder}"
     with server:
         serve_all_slots(server)
         acknowledged = stopped_with_a_pipeline(server)
         # The lease is renewed soon after the process wakes; a write acknowledged then ran under the new lease.
-        lapsed = wait_until(lambda: counter(server, "lease_lapses") >= 1, 5)
-        check("the lapse was seen", lapsed, server.client()("INFO", "swim"))
+        wait_until(lambda: counter(server, "lease_lapses") >= 1, "the lapse was seen")
         # They are refused or cut off, unless the lease is renewed before they run.
-        ran = {e.number: e for e in executions(types.SimpleNamespace(folder=server.directory))}
+        ran = {e.number: e for e in executions(server)}
         late = [i for i in acknowledged if i not in ran or ran[i].at >= ran[i].lease_until]
         if traced:
-            check.equal(f"of {len(acknowledged)} acknowledged writes those that ran without a lease", late, [])
-        wait_until(lambda: server.client().ask("SET", "x", "1") == "OK", 10)
-        check.equal("the node serves again", server.client().ask("GET", "x"), "1")
+            equal(late, [], f"of {len(acknowledged)} acknowledged writes those that ran without a lease")
+        wait_until(lambda: server.client().ask("SET", "x", "1") == "OK", "the node serves again")
+        equal(server.client().ask("GET", "x"), "1", "the node serves again")
         for transaction in (False, True):
             what = "in a transaction" if transaction else "of a script"
             before = counter(server, "fences")
@@ -146,33 +145,46 @@ def run(version, configuration, traced=True):
                 answer, idle = late_write(server, transaction)
                 if "CLUSTERDOWN" not in answer:
                     break
-                wait_until(lambda: serves(server), 10)
-            check.equal(f"a late write {what} is not acknowledged: its client is closed", answer, "closed")
-            check.equal("a client without pending output stays", idle, "PONG")
-            check(f"the fence says so ({what})", counter(server, "fences") > before)
-            check("and the node serves again", wait_until(lambda: server.client().ask("SET", "x", "1") == "OK", 10),
-                  server.log_text()[-1500:])
+                wait_until(lambda: serves(server), "the node serves again")
+            equal(answer, "closed", f"a late write {what} is not acknowledged: its client is closed")
+            equal(idle, "PONG", "a client without pending output stays")
+            check(counter(server, "fences") > before, f"the fence says so ({what})")
+            wait_until(lambda: server.client().ask("SET", "x", "1") == "OK", "and the node serves again")
         told = blocked_client(server)
-        check("a blocked client hears of the lost lease, or waits on under the next one", told == "still waiting" or
-              "CLUSTERDOWN" in told or "UNBLOCKED" in told, told)
-        wait_until(lambda: serves(server), 10)
+        check(told == "still waiting" or
+              "CLUSTERDOWN" in told or "UNBLOCKED" in told,
+              f"a blocked client hears of the lost lease, or waits on under the next one: {told}")
+        wait_until(lambda: serves(server), "the node serves again")
         for transaction in (False, True):
             answer = late_push(server, transaction)
-            check(f"what a late push gave to a waiting client is not acknowledged to it: {answer}",
-                  answer in ("closed", "still waiting") or "UNBLOCKED" in answer or "CLUSTERDOWN" in answer)
-            check("and the node serves again", wait_until(lambda: serves(server), 10), server.log_text()[-1500:])
-        wait_until(lambda: server.client().ask("SET", "x", "2") == "OK", 10)
-        check.equal("and again", server.client().ask("GET", "x"), "2")
+            check(answer in ("closed", "still waiting") or "UNBLOCKED" in answer or "CLUSTERDOWN" in answer,
+                  f"what a late push gave to a waiting client is not acknowledged to it: {answer}")
+            wait_until(lambda: serves(server), "and the node serves again")
+        wait_until(lambda: server.client().ask("SET", "x", "2") == "OK", "the node serves again")
+        equal(server.client().ask("GET", "x"), "2", "and again")
 
 
 # They write every reply, however little there is to do.
 THREADS = {
-    "8.0": ["io-threads 4", "events-per-io-thread 0", "appendonly yes"],
-    "9.1": ["io-threads 4", "io-threads-always-active yes"],
+    "8.0": {"io-threads": 4, "events-per-io-thread": 0, "appendonly": "yes"},
+    "9.1": {"io-threads": 4, "io-threads-always-active": "yes"},
 }
-for one in VERSIONS if len(sys.argv) < 2 else sys.argv[1:]:
-    run(one, [])
-    if one in THREADS:
-        run(one, THREADS[one])
-run(one, [], traced=False)
-check.finish()
+
+
+@pytest.mark.also_on("8")
+def test_beside_another_module():
+    run({})
+
+
+@pytest.mark.also_on("8.0")
+@pytest.mark.versions(*THREADS, reason="the settings that keep I/O threads active differ between servers")
+def test_with_io_threads():
+    run(THREADS[VERSION])
+
+
+def test_alone():
+    run({}, traced=False)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,103 +1,78 @@
 #!/usr/bin/python3
 """Where the module must not run it says why and what to do; where it may, roles never come from a file."""
-import shutil
-import subprocess
-import sys
+import pytest
 
-from module_server import MODULE, VERSIONS, Checks, Server, serve_all_slots
+from harness import MODULE, check, equal, main
+from single_node import SingleNode, check_error, serve_all_slots
 
-check = Checks()
-
-
-def refused(version, what, words, configuration=(), arguments=(), port=None):
-    server = Server(version, configuration, arguments, port=port)
-    try:
-        server.start(wait=False)
-        code = server.wait_end(15)
-        log = server.log_text()
-        check(f"{what}: the server does not start", code != 0, code)
-        for word in words:
-            check(f"{what}: the log says '{word}'", word in log, log[-800:])
-    except subprocess.TimeoutExpired:
-        check(f"{what}: the server does not start", False, server.log_text()[-800:])
-    finally:
-        server.stop()
-        shutil.rmtree(server.directory, ignore_errors=True)
+pytestmark = [pytest.mark.also_on("8"), pytest.mark.smoke]
 
 
-def refused_at_run_time(version):
-    with Server(version, ["enable-module-command yes"], module=None) as server:
+def refused(what, words, configuration=None, arguments=(), port=None):
+    server = SingleNode(configuration, arguments, port=port).start(wait=False)
+    check(server.wait_exit() != 0, f"{what}: the server does not start")
+    for word in words:
+        check(word in server.log(), f"{what}: the log says '{word}'")
+
+
+def test_refused_at_run_time():
+    with SingleNode({"enable-module-command": "yes"}, plain=True) as server:
         c = server.client()
-        check.error("MODULE LOAD at run time", c.ask("MODULE", "LOAD", MODULE), "ERR")
-        check("says to load at start", "when the server starts" in server.log_text(), server.log_text()[-500:])
-        check.equal("and the server goes on untouched", c.ask("SET", "a", "1"), "OK")
+        check_error(c.ask("MODULE", "LOAD", MODULE), "ERR", "MODULE LOAD at run time")
+        check("when the server starts" in server.log(), "says to load at start")
+        equal(c.ask("SET", "a", "1"), "OK", "and the server goes on untouched")
 
 
-def keys_above_database_zero(version):
-    first = Server(version, module=None)
-    try:
-        first.start()
+def test_keys_above_database_zero():
+    with SingleNode(plain=True) as first:
         c = first.client()
         c("SELECT", "3")
         c("SET", "a", "1")
         c("SAVE")
-        first.stop()
-        second = Server(version, port=first.port, directory=first.directory)
-        (first.directory / "valkey.conf").unlink()
-        second.start(wait=False)
-        check("keys above database 0: the server does not start", second.wait_end(15) != 0)
-        check("and the log says what to do", "move them to database 0" in second.log_text(), second.log_text()[-800:])
-        second.stop()
-    finally:
-        first.stop()
-        shutil.rmtree(first.directory, ignore_errors=True)
+    second = SingleNode(port=first.port, folder=first.folder.parent).start(wait=False)
+    check(second.wait_exit() != 0, "keys above database 0: the server does not start")
+    check("move them to database 0" in second.log(), "and the log says what to do")
 
 
-def settings(version):
-    with Server(version, arguments=["lease-ttl-ms", "500"]) as server:
+def test_settings():
+    with SingleNode(arguments=["lease-ttl-ms", "500"]) as server:
         c = server.client()
-        check.equal("loadmodule arguments give settings", c("CONFIG", "GET", "swim.lease-ttl-ms")[1], "500")
-    with Server(version, ["swim.lease-ttl-ms 700", "replicaof 127.0.0.1 1"]) as server:
+        equal(c("CONFIG", "GET", "swim.lease-ttl-ms")[1], "500", "loadmodule arguments give settings")
+    with SingleNode({"swim.lease-ttl-ms": 700, "replicaof": "127.0.0.1 1"}) as server:
         c = serve_all_slots(server)
-        check.equal("so does the configuration file", c("CONFIG", "GET", "swim.lease-ttl-ms")[1], "700")
-        warned = "replicaof in the configuration is ignored" in server.log_text()
-        check("replicaof in the file is ignored, with a warning", warned)
-        check.equal("the node is a primary", c("ROLE")[0], "master")
-        check.equal("repl-diskless-sync-delay is 0 unless chosen", c("CONFIG", "GET", "repl-diskless-sync-delay")[1], "0")
-        check.equal("CONFIG REWRITE", c.ask("CONFIG", "REWRITE"), "OK")
-        text = (server.directory / "valkey.conf").read_text()
-        check("keeps roles out of the file", "replicaof" not in text.replace("#", ""), text)
-        check("and what the user did not choose", "repl-diskless-sync-delay" not in text, text)
+        equal(c("CONFIG", "GET", "swim.lease-ttl-ms")[1], "700", "so does the configuration file")
+        warned = "replicaof in the configuration is ignored" in server.log()
+        check(warned, "replicaof in the file is ignored, with a warning")
+        equal(c("ROLE")[0], "master", "the node is a primary")
+        equal(c("CONFIG", "GET", "repl-diskless-sync-delay")[1], "0", "repl-diskless-sync-delay is 0 unless chosen")
+        equal(c.ask("CONFIG", "REWRITE"), "OK", "CONFIG REWRITE")
+        text = (server.folder / "server.conf").read_text()
+        check("replicaof" not in text.replace("#", ""), f"keeps roles out of the file: {text}")
+        check("repl-diskless-sync-delay" not in text, f"and what the user did not choose: {text}")
         c("CONFIG", "SET", "repl-diskless-sync-delay", "7")
         c("CONFIG", "REWRITE")
-        text = (server.directory / "valkey.conf").read_text()
-        check("but what the user chose since", "repl-diskless-sync-delay 7" in text, text)
-    with Server(version, ["repl-diskless-sync-delay 5"]) as server:
-        check.equal("a chosen delay stays", server.client()("CONFIG", "GET", "repl-diskless-sync-delay")[1], "5")
+        text = (server.folder / "server.conf").read_text()
+        check("repl-diskless-sync-delay 7" in text, f"but what the user chose since: {text}")
+    with SingleNode({"repl-diskless-sync-delay": "5"}) as server:
+        equal(server.client()("CONFIG", "GET", "repl-diskless-sync-delay")[1], "5", "a chosen delay stays")
 
 
-def threads_make_no_arenas(version):
-    with Server(version) as server, Server(version, module=None) as plain:
+@pytest.mark.versions("8.1", "9", reason="8.0 gives modules its own malloc")
+def test_threads_make_no_arenas():
+    with SingleNode() as server, SingleNode(plain=True) as plain:
         ours, theirs = (c("MEMORY", "MALLOC-STATS").count("assigned threads") for c in (serve_all_slots(server), plain.client()))
-        check.equal("jemalloc has the arenas of a plain server", ours, theirs)
+        equal(ours, theirs, "jemalloc has the arenas of a plain server")
 
 
-def run(version):
-    print(f"-- valkey {version}")
-    refused(version, "cluster-enabled yes", ["set cluster-enabled no"], ["cluster-enabled yes"])
-    refused(version, "an unknown argument", ["unknown module argument 'lease'"], arguments=["lease", "1"])
-    refused(version, "a value out of range", ["from 100 to 60000"], arguments=["lease-ttl-ms", "5"])
-    refused(version, "an argument without value", ["has no value"], arguments=["seeds"])
-    refused(version, "bad seeds", ["host:port"], arguments=["seeds", "nowhere"])
-    refused(version, "a bad setting in the file", ["swim.seeds"], ["swim.seeds nowhere"])
-    refused(version, "a port without room for the bus", ["at most 55535"], port=55600)
-    refused_at_run_time(version)
-    keys_above_database_zero(version)
-    settings(version)
-    if version != "8.0":  # which gives modules its own malloc
-        threads_make_no_arenas(version)
+def test_refused_configurations():
+    refused("cluster-enabled yes", ["set cluster-enabled no"], {"cluster-enabled": "yes"})
+    refused("an unknown argument", ["unknown module argument 'lease'"], arguments=["lease", "1"])
+    refused("a value out of range", ["from 100 to 60000"], arguments=["lease-ttl-ms", "5"])
+    refused("an argument without value", ["has no value"], arguments=["seeds"])
+    refused("bad seeds", ["host:port"], arguments=["seeds", "nowhere"])
+    refused("a bad setting in the file", ["swim.seeds"], {"swim.seeds": "nowhere"})
+    refused("a port without room for the bus", ["at most 55535"], port=55600)
 
 
-for one in VERSIONS if len(sys.argv) < 2 else sys.argv[1:]:
-    run(one)
-check.finish()
+if __name__ == "__main__":
+    main()

@@ -1,9 +1,13 @@
 #!/usr/bin/python3
 """Keys that MIGRATE moves one by one, where no failover may lose what was confirmed: at every moment one side has them."""
+import pytest
+
 from harness import HOST, check, equal, main, wait_until
-from module_server import Client as Resp3
 from resp import tag_of
+from resp3 import Client as Resp3
 from test_confirmed_writes import confirmed, pair
+
+pytestmark = [pytest.mark.module_only("only of the module's"), pytest.mark.also_on("8.0")]
 
 
 def open_slot(slot, source, target):
@@ -119,9 +123,4 @@ def test_a_copy_that_nobody_has_announced():
 
 
 if __name__ == "__main__":
-    main(
-        test_a_key_that_has_moved,
-        test_a_key_whose_arrival_is_not_confirmed,
-        test_a_key_whose_primary_is_replaced,
-        test_a_copy_that_nobody_has_announced,
-    )
+    main()

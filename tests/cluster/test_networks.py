@@ -4,10 +4,14 @@ are open to one protocol, a small MTU, long ways. What docs/installing.md says i
 import pathlib
 import time
 
-from harness import NATIVE, RespError, Skipped, check, equal, main, say, wait_until
+import pytest
+
+from harness import NATIVE, RespError, check, equal, main, say, wait_until
 from network import PREFIX, Network, run
 from processes import spawn
 from resp import SLOTS
+
+pytestmark = pytest.mark.namespaces
 
 EVERYWHERE = {"bind": "*"}
 INSIDE = "172.18.0.2"
@@ -141,10 +145,9 @@ def test_port_maps():
         everybody_says(network, first)
 
 
+@pytest.mark.module_only("natively there are no witnesses")
 def test_a_witness_that_tcp_does_not_reach():
     """It is named and gives way; without another one no automatic failover is promised."""
-    if NATIVE:
-        raise Skipped("natively there are no witnesses")
     with Network(4, config=EVERYWHERE, trace=False).start() as network:
         primary, replica, *others = network
         network.create_small([primary], [(replica, primary)])
@@ -205,4 +208,4 @@ def test_long_ways():
 
 
 if __name__ == "__main__":
-    main(test_addresses_change, test_port_maps, test_a_witness_that_tcp_does_not_reach, test_a_small_mtu, test_long_ways)
+    main()

@@ -4,8 +4,12 @@ the target, a replica and a third party answer, before, between and after. And w
 shards' logs, a slot with keys is not given away."""
 import re
 
-from harness import HOST, NATIVE, VERSION, Cluster, Skipped, check, equal, main, say, wait_until
+import pytest
+
+from harness import HOST, NATIVE, VERSION, Cluster, check, equal, main, say, wait_until
 from resp import RespError, tag_of
+
+pytestmark = pytest.mark.also_on("8.0")
 
 SLOT = 5
 UNKNOWN = "0123456789abcdef0123456789abcdef01234567"
@@ -188,9 +192,8 @@ def settle(side):
     wait_until(same, "the replica has caught up")
 
 
+@pytest.mark.module_only("compares the module with native")
 def test_an_open_slot_beside_a_native_one():
-    if NATIVE:
-        raise Skipped("compares the module with native")
     sides = Side(native=False), Side(native=True)
     found = []
     for line in lines_of(PREPARE):
@@ -251,10 +254,9 @@ def test_the_state_of_an_open_slot_survives_both_primaries():
     side.cluster.end()
 
 
+@pytest.mark.module_only("the module's own promise")
 def test_a_slot_with_keys_is_not_given_away():
     """Native mode lets the target take it and the source then deletes the keys."""
-    if NATIVE:
-        raise Skipped("the module's own promise")
     side = Side(native=False)
     key = "k" + side.words["t"]
     side.source.call("SET", key, "v")
@@ -270,8 +272,4 @@ def test_a_slot_with_keys_is_not_given_away():
 
 
 if __name__ == "__main__":
-    main(
-        test_an_open_slot_beside_a_native_one,
-        test_the_state_of_an_open_slot_survives_both_primaries,
-        test_a_slot_with_keys_is_not_given_away,
-    )
+    main()

@@ -1,12 +1,15 @@
 #!/usr/bin/python3
 """Other modules beside the one under test: their commands are routed whenever they were loaded, and what they call is served,
 refused and published as in a native cluster."""
-import os
+
+import pytest
 
 from clusters import Cluster
 from expect import MODULE, NATIVE, check, equal, wait_until
-from harness import main
+from harness import VERSION, main
 from resp import RespError, address_of_redirect, slot_of
+
+pytestmark = pytest.mark.also_on("8.0")
 
 OTHER = MODULE.parent / "other_module.so"
 HERE, ELSEWHERE = "b", "foo"  # keys of the first and of the second node
@@ -102,6 +105,7 @@ def replicas_obey_their_primary_alone(primary, replica):
     wait_until(lambda: reader.call("GET", BESIDE) == "1", "the replica has it")
 
 
+@pytest.mark.smoke
 def test_loaded_behind_it():
     with Cluster(2, config={"loadmodule": f"{OTHER} search"}) as cluster:
         cluster.start()
@@ -135,7 +139,7 @@ def test_loaded_before_it_and_at_run_time():
 
 def test_others_may_have_clients_wait():
     """What this module runs for a client is answered when the other one lets it."""
-    late = os.environ.get("VSWIM_SERVER_VERSION", "9.1")[0] == "9"  # before, a module cannot delay a write's answer
+    late = VERSION >= "9"  # before, a module cannot delay a write's answer
     with Cluster(3, config={"loadmodule": f"{OTHER} {'late' if late else 'doc'}"}) as cluster:
         cluster.start()
         first, second, replica = cluster
@@ -157,4 +161,5 @@ def test_others_may_have_clients_wait():
         wait_until(lambda: second.ask("HLEN", HERE) == 6, "the hash has moved")
 
 
-main(test_loaded_behind_it, test_loaded_before_it_and_at_run_time, test_others_may_have_clients_wait)
+if __name__ == "__main__":
+    main()

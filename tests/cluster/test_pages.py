@@ -11,10 +11,14 @@ import signal
 import subprocess
 import time
 
+import pytest
+
 from expect import SERVERS
-from harness import HOST, LIMIT_FACTOR, MODULE, NATIVE, PRELOAD, ROOT, VERSION
+from harness import HOST, LIMIT_FACTOR, MODULE, ROOT, VERSION
 from harness import Server, Skipped, check, equal, main, new_folder, say
 from processes import BUS_OFFSET, running, take_ports
+
+pytestmark = [pytest.mark.module_only("the pages are about the module"), pytest.mark.also_on("8.0")]
 
 PAGES = ("quick-start.md", "installing.md", "operating.md", "security.md")
 PORTS = "700"  # the pages' ports begin with this: 7000 to 7007
@@ -115,11 +119,8 @@ def follow(page):
         shell.end()
 
 
+@pytest.mark.no_sanitizer("the commands of the manual preload nothing")
 def test_commands():
-    if NATIVE:
-        raise Skipped("the pages are about the module")
-    if PRELOAD:
-        raise Skipped("people's servers start without a sanitizer")
     for page in PAGES:
         if any(language == "sh" for language, _ in blocks(page)):
             follow(page)
@@ -127,8 +128,6 @@ def test_commands():
 
 def test_configurations():
     """Every block of configuration on the pages: a server starts with it. Addresses in it become this server's own."""
-    if NATIVE:
-        raise Skipped("the pages are about the module")
     for page in PAGES:
         for text in [text for language, text in blocks(page) if not language]:
             server = Server(new_folder(), "n0")
@@ -147,4 +146,4 @@ def test_configurations():
 
 
 if __name__ == "__main__":
-    main(test_commands, test_configurations)
+    main()

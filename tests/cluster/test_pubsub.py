@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """What is published reaches subscribers on every node, once; shard channels stay in their shard, and who subscribed to
 one of a slot that leaves is disconnected."""
+import pytest
+
 from clusters import Cluster
 from harness import check, equal, main, wait_until
 from resp import RespError, slot_of
@@ -26,6 +28,7 @@ def shards_of(cluster):
     return [(primary, replicas[0]) for primary, replicas, _ in cluster.shards()]
 
 
+@pytest.mark.smoke
 def test_published_everywhere_once():
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
@@ -67,6 +70,7 @@ def test_refused_is_not_sent_on():
         equal([client.read()[2] for _ in range(2)], ["yet open", "yes"], "the messages that came through")
 
 
+@pytest.mark.smoke
 def test_shard_channels():
     with Cluster(4).start() as cluster:
         first, second = cluster[0], cluster[1]
@@ -135,9 +139,4 @@ def test_shard_channels_of_a_cluster_that_is_down():
 
 
 if __name__ == "__main__":
-    main(
-        test_published_everywhere_once,
-        test_refused_is_not_sent_on,
-        test_shard_channels,
-        test_shard_channels_of_a_cluster_that_is_down,
-    )
+    main()

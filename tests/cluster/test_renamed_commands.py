@@ -1,8 +1,10 @@
 #!/usr/bin/python3
 """Servers whose rename-command gives commands other names, or takes them away: what the module calls is found under the new
 name, users are routed by what they type, and without a command that it cannot do without the module does not load."""
+import pytest
+
 from clusters import Cluster
-from expect import HOST, NATIVE, Skipped, check, equal, wait_until
+from expect import HOST, check, equal, wait_until
 from harness import main
 from processes import new_folder
 from resp import RespError, address_of_redirect, slot_of
@@ -29,9 +31,8 @@ def aof_work(server):
     return info["aof_rewrite_in_progress"], info["aof_rewrite_scheduled"]
 
 
+@pytest.mark.module_only("the module's")
 def test_does_not_load_without_them():
-    if NATIVE:
-        raise Skipped("the module's")
     folder = new_folder()
     refused(folder, 1, renamed({"DUMP": "", "CONFIG": ""}), "rename-command disables CONFIG, DUMP")
     refused(folder, 2, renamed({"REPLICAOF": "", "SLAVEOF": ""}), "rename-command disables REPLICAOF")
@@ -39,9 +40,8 @@ def test_does_not_load_without_them():
     refused(folder, 4, renamed({"PSYNC": "follow", "MULTI": "together"}), "renames PSYNC, MULTI:")
 
 
+@pytest.mark.module_only("9.1 moves no slots with these names")
 def test_cluster_with_other_names():
-    if NATIVE:
-        raise Skipped("9.1 moves no slots with these names")
     names = renamed({name: "" for name in TAKEN_AWAY} | OTHER_NAMES)
     with Cluster(3, config=names | {"appendonly": "yes"}) as cluster:
         for server in cluster:  # one of them stands in a file of its own, beside the data
@@ -102,10 +102,9 @@ def test_users_without_rights():
             check(isinstance(reply, RespError) and str(reply).startswith("NOPERM"), f"{words}: {reply}")
 
 
+@pytest.mark.module_only("the module's")
 def test_loaded_by_two_files():
     """CONFIG REWRITE writes a loadmodule line also for what an included file loads."""
-    if NATIVE:
-        raise Skipped("the module's")
     server = Server(new_folder(), "twice")
     first = server.start().id()
     included, main_file = server.folder / "modules.conf", server.folder / "server.conf"
@@ -121,4 +120,5 @@ def test_loaded_by_two_files():
     equal(len(lines), 1, f"lines that load it ({HOST})")
 
 
-main(test_does_not_load_without_them, test_cluster_with_other_names, test_users_without_rights, test_loaded_by_two_files)
+if __name__ == "__main__":
+    main()

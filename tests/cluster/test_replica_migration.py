@@ -1,7 +1,9 @@
 #!/usr/bin/python3
 """Replica migration: a primary that lost its only replica is given one by the shard that has most, and survives its own loss then;
 never below the barrier, never where it is forbidden. A shard whose last slot went to another follows it there."""
-from harness import NATIVE, Cluster, Skipped, check, equal, load_keys, main, missing_keys, say, wait_until
+import pytest
+
+from harness import NATIVE, Cluster, check, equal, load_keys, main, missing_keys, say, wait_until
 from resp import SLOTS
 
 LIMIT_S = 90
@@ -40,6 +42,7 @@ def sees_failed(cluster, dead):
     )  # fmt: skip
 
 
+@pytest.mark.smoke
 def test_an_orphan_is_given_a_replica_and_survives():
     with uneven() as cluster:
         orphan, rich = cluster[0], cluster[1]
@@ -71,9 +74,8 @@ def test_an_orphan_is_given_a_replica_and_survives():
             check(len(logged(cluster)) <= 2, f"nobody goes back and forth: {logged(cluster)}")
 
 
+@pytest.mark.module_only("natively the lowest id goes")
 def test_zones_decide_among_equals():
-    if NATIVE:
-        raise Skipped("natively the lowest id goes")
     # Server 0 is in zone a. Of 1's replicas two are in a; the one in b, and only that, makes the orphan span two zones.
     with uneven(zones=["a", "c", "c", "a", "a", "b", "a", "c"]) as cluster:
         cluster[3].kill()
@@ -132,9 +134,4 @@ def test_a_shard_without_slots_follows_them():
 
 
 if __name__ == "__main__":
-    main(
-        test_an_orphan_is_given_a_replica_and_survives,
-        test_zones_decide_among_equals,
-        test_the_barrier_and_the_setting_hold,
-        test_a_shard_without_slots_follows_them,
-    )
+    main()

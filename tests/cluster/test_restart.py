@@ -9,7 +9,9 @@ import shutil
 import signal
 import time
 
-from harness import HOST, NATIVE, Cluster, Skipped, check, equal, load_keys, main, missing_keys, say, take_port, wait_until
+import pytest
+
+from harness import HOST, NATIVE, Cluster, check, equal, load_keys, main, missing_keys, say, take_port, wait_until
 from resp import tag_of
 from sets import DataSet
 
@@ -107,10 +109,10 @@ def test_an_emptied_replica_gets_everything_though_it_restarted():
         wait_until(lambda: replica.call("DBSIZE") == primary.call("DBSIZE"), "the replica has every key again")
 
 
+@pytest.mark.module_only("the module's own file")
+@pytest.mark.smoke
 def test_state_file_of_the_first_release():
     """Its only node served all slots. What it stored opens in every later release."""
-    if NATIVE:
-        raise Skipped("the module's own file")
     with Cluster(1) as cluster:
         shutil.copy(pathlib.Path(__file__).parent / "data/state_file_1", cluster[0].folder / "nodes.conf.swim")
         cluster.start()
@@ -120,6 +122,7 @@ def test_state_file_of_the_first_release():
         equal(next(iter(cluster[0].nodes().values())).ranges, [(0, 16383)], "slots")
 
 
+@pytest.mark.smoke
 def test_same_ports():
     scenario(moved=lambda servers: [])
 
@@ -128,9 +131,8 @@ def test_all_ports_but_one_changed():
     scenario(moved=lambda servers: servers[1:])
 
 
+@pytest.mark.module_only("native knows no seeds")
 def test_all_ports_changed_and_seeds():
-    if NATIVE:
-        raise Skipped("native knows no seeds")
     scenario(moved=lambda servers: servers, seeds=True)
 
 
@@ -159,11 +161,10 @@ def test_a_restarted_replica_is_forced():
         equal(missing_keys([s.address for s in cluster if s is not primary], expected), [], "lost keys")
 
 
+@pytest.mark.module_only("natively a primary never asks")
 def test_an_orderly_end_has_everything():
     """Somebody waited for the replica, which is lost for good. The primary that is ended and started again had saved everything,
     and serves; after kill -9 nobody knows, and it waits for a user's word."""
-    if NATIVE:
-        raise Skipped("natively a primary never asks")
     with Cluster(6, config=DUMPS).start() as cluster:
         cluster.create(replicas=1)
         by_dump, by_file, _ = cluster.shards()
@@ -212,11 +213,10 @@ def forget_data(server):
         shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
 
 
+@pytest.mark.module_only("an empty primary wipes its replica natively")
 def test_lost_data_and_lost_machines():
     """All are killed. A primary whose data is lost takes it from its replica, whatever kind of file that one has, and a replica
     with a dump takes over from a primary that stays away."""
-    if NATIVE:
-        raise Skipped("an empty primary wipes its replica natively")
     with Cluster(6, config=DUMPS).start() as cluster:
         cluster.create(replicas=1)
         expected = dumped(cluster)
@@ -254,11 +254,10 @@ def loaded_offset(server):
     return int(re.findall(r"append-only file has data of shard \w+ up to offset (\d+)", last_life(server))[0])
 
 
+@pytest.mark.module_only("natively nobody takes over")
 def test_the_newest_append_only_file_takes_over():
     """All are killed, and the primary stays away. The replica with the last write takes over: when the other one has missed it,
     and when the other one was killed between a full sync and the rewrite, with an old file and a higher offset."""
-    if NATIVE:
-        raise Skipped("natively nobody takes over")
     with Cluster(3) as cluster:
         config = {"appendonly": "yes", "appendfsync": "always", "swim.keeper": "no"}
         data = DataSet(3, 0, config=config, of=cluster.servers).start()
@@ -305,11 +304,10 @@ def test_the_newest_append_only_file_takes_over():
         check(loaded_offset(primary) < old, "the newer file has the lower offset")
 
 
+@pytest.mark.module_only("natively nobody takes over")
 def test_a_replica_that_was_shut_down_has_what_was_confirmed():
     """All end, and the primary stays away. A replica that ended in good order takes over with the confirmed write, from either kind
     of file. One that was killed confirmed from memory, and waits: also if it had ended in good order the time before."""
-    if NATIVE:
-        raise Skipped("natively nobody takes over")
 
     def confirmed(data, value):
         primary, (replica,) = data.primary(), data.replicas()
@@ -378,10 +376,9 @@ def test_a_replica_that_never_synced():
             equal(missing_keys([s.address for s in others], expected), [], "keys")
 
 
+@pytest.mark.module_only("native knows no seeds")
 def test_seeds_as_a_module_argument():
     """A fresh node with `seeds` in its loadmodule line of a formed cluster starts; a wrong seed does not hurt."""
-    if NATIVE:
-        raise Skipped("native knows no seeds")
     with Cluster(3).start() as cluster:
         cluster.create(replicas=0)
         cluster.kill()
@@ -396,19 +393,4 @@ def test_seeds_as_a_module_argument():
 
 
 if __name__ == "__main__":
-    main(
-        test_same_ports,
-        test_all_ports_but_one_changed,
-        test_all_ports_changed_and_seeds,
-        test_all_ports_changed_and_one_meet_per_node,
-        test_a_restarted_replica_is_forced,
-        test_an_orderly_end_has_everything,
-        test_lost_data_and_lost_machines,
-        test_the_newest_append_only_file_takes_over,
-        test_a_replica_that_was_shut_down_has_what_was_confirmed,
-        test_a_replica_that_never_synced,
-        test_a_replica_that_restarts_gets_what_it_lacks,
-        test_an_emptied_replica_gets_everything_though_it_restarted,
-        test_seeds_as_a_module_argument,
-        test_state_file_of_the_first_release,
-    )
+    main()

@@ -5,8 +5,10 @@ import re
 import shlex
 import shutil
 
+import pytest
+
 from clusters import survives_a_loss
-from harness import HOST, NATIVE, ROOT, Cluster, Server, Skipped, check, equal, load_keys, main, missing_keys, say, wait_until
+from harness import HOST, ROOT, Cluster, Server, check, equal, load_keys, main, missing_keys, say, wait_until
 from servers import cli
 from test_metrics import name_of
 from test_status import status
@@ -28,10 +30,9 @@ def follow(heading, at, words={}):
         check(done.returncode == 0 and "ERR" not in done.stdout, f"{line}:\n{done.stdout}")
 
 
+@pytest.mark.module_only("native primaries need no replicas")
 def test_all_replicas_are_lost():
     """With their disks, at one moment: the primaries go on by the operator's word, and get new replicas."""
-    if NATIVE:
-        raise Skipped("native primaries need no replicas")
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
         keys = load_keys(cluster.addresses, KEYS)
@@ -57,10 +58,9 @@ def test_all_replicas_are_lost():
         equal(missing_keys(cluster.addresses, keys), [], "lost keys")
 
 
+@pytest.mark.module_only("natively nobody takes over")
 def test_a_machine_is_lost_while_nobody_runs():
     """Its replica takes over by itself, with a dump or an append-only file."""
-    if NATIVE:
-        raise Skipped("natively nobody takes over")
     for config in (DUMPS, APPEND_ONLY):
         with Cluster(6, config=config).start() as cluster:
             cluster.create(replicas=1)
@@ -107,9 +107,8 @@ def size(cluster):
     return sum(primary.call("DBSIZE") for primary, _, _ in cluster.shards())
 
 
+@pytest.mark.module_only("an empty primary wipes its replica natively")
 def test_going_back():
-    if NATIVE:
-        raise Skipped("an empty primary wipes its replica natively")
     with Cluster(6, config=DUMPS).start() as cluster:
         cluster.create(replicas=1)
         wanted = load_keys(cluster.addresses, KEYS)
@@ -139,4 +138,4 @@ def test_going_back():
 
 
 if __name__ == "__main__":
-    main(test_all_replicas_are_lost, test_a_machine_is_lost_while_nobody_runs, test_going_back)
+    main()

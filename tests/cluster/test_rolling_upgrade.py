@@ -2,9 +2,12 @@
 """One server after the other is restarted with a build of the module that is one minor version on, in packets, streams, metadata
 and the state file, and back again, under a writer. Both builds live in one cluster, which fails over and moves slots meanwhile.
 `libvalkey_swim_next.so` says what the present version has never heard of wherever a minor version may (src/base/next_minor.hpp)."""
-from clusters import survives_a_loss
-from harness import MODULE, NATIVE, Cluster, Skipped, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
-from test_failover import new_primary
+import pytest
+
+from clusters import new_primary, survives_a_loss
+from harness import MODULE, Cluster, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
+
+pytestmark = pytest.mark.module_only("two builds of the module")
 
 NEXT = MODULE.with_name("libvalkey_swim_next.so")
 LIMIT_S = 120
@@ -67,20 +70,21 @@ def roll(cluster, module):
             moves_slots(cluster)
 
 
-def test_upgrade_and_back():
-    if NATIVE:
-        raise Skipped("two builds of the module")
-    with Cluster(6, config=CONFIG).start() as cluster:
+def upgrade_and_back(old, new, versions_of_new):
+    with Cluster(6, config=CONFIG) as cluster:
+        for server in cluster:
+            server.module = old
+        cluster.start()
         cluster.create(replicas=1)
         keys = load_keys(cluster.addresses, 2000)
         writer = Writer(cluster.addresses, range(0, 16384, 97), name="u")
         writer.start()
         wait_until(lambda: writer.writes > 100, "writes")
         equal(versions(cluster[0]), PRESENT, "versions before")
-        roll(cluster, NEXT)
+        roll(cluster, new)
         for server in cluster:
-            equal(versions(server), NEXT_VERSIONS, f"versions of {server}")
-        roll(cluster, MODULE)
+            equal(versions(server), versions_of_new, f"versions of {server}")
+        roll(cluster, old)
         for server in cluster:  # what it has heard in this life of its own: some were the first to go back
             equal(versions(server)[::2], PRESENT[::2], f"versions of {server}")
         before = writer.writes
@@ -94,4 +98,10 @@ def test_upgrade_and_back():
         say(f"{writer.writes} writes, {len(writer.confirmed)} confirmed, outages {writer.outages}")
 
 
-main(test_upgrade_and_back)
+@pytest.mark.smoke
+def test_upgrade_and_back():
+    upgrade_and_back(MODULE, NEXT, NEXT_VERSIONS)
+
+
+if __name__ == "__main__":
+    main()

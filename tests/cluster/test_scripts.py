@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """Scripts and functions answer what a native cluster answers, line by line: declared and undeclared keys, flags, replicas."""
-from harness import VERSION, Skipped, equal, main
+import pytest
+
+from harness import equal, main
 from side_by_side import Pair, replicated
 
 DECLARED = """
@@ -160,9 +162,8 @@ a: CLUSTER ADDSLOTS 100
 """
 
 
+@pytest.mark.versions("8", reason="a native 9.1.2 refuses every later call of every script once one of them met a foreign key")
 def test_the_same_answers_as_native():
-    if VERSION >= "9":
-        raise Skipped("a native 9.1.2 refuses every later call of every script once one of them met a foreign key")
     pair = Pair()
     pair.talk("declared keys", DECLARED)
     pair.talk("undeclared keys", UNDECLARED)
@@ -177,4 +178,4 @@ def test_the_same_answers_as_native():
 
 
 if __name__ == "__main__":
-    main(test_the_same_answers_as_native)
+    main()

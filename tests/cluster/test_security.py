@@ -6,16 +6,16 @@ import random
 import socket
 import time
 
-from harness import HOST, NATIVE, Cluster, RespError, Server, Skipped, Writer, check, equal, load_keys, main
+import pytest
+
+from clusters import new_primary
+from harness import HOST, Cluster, RespError, Server, Skipped, Writer, check, equal, load_keys, main
 from harness import missing_keys, new_folder, say, wait_until
-from test_failover import new_primary
+from network import OPERATOR
+
+pytestmark = pytest.mark.module_only("native clusters have no secret")
 
 OLD, NEW, OTHER = "old-cluster-secret-0001", "new-cluster-secret-0002", "another-cluster-secret-3"
-
-
-def module_only():
-    if NATIVE:
-        raise Skipped("native clusters have no secret")
 
 
 def counters(server):
@@ -40,8 +40,8 @@ def logged(server, text):
     wait_until(lambda: text in server.log(), f"{server} logs {text!r}")
 
 
+@pytest.mark.smoke
 def test_a_sealed_cluster_forms_and_fails_over():
-    module_only()
     with sealed(6).start() as cluster:
         cluster.create(replicas=1)
         for server in cluster:
@@ -75,7 +75,6 @@ def key_ids(server):
 
 
 def test_the_secret_is_changed_under_load_without_a_lost_packet():
-    module_only()
     secrets = new_folder() / "secrets"
     secrets.write_text(f"# of this cluster\n{OLD}\n")
     secrets.chmod(0o600)
@@ -129,7 +128,6 @@ def test_the_secret_is_changed_under_load_without_a_lost_packet():
 
 
 def test_a_secret_in_the_configuration_stays_and_is_not_shown():
-    module_only()
     with Cluster(1, config={"swim.secret": f'"{OLD} {NEW}"'}).start() as cluster:
         server = cluster[0]
         equal(server.call("CONFIG", "SET", "slowlog-log-slower-than", 0), "OK", "slowlog")
@@ -153,7 +151,6 @@ def meet(server, target):
 
 
 def test_another_secret_or_none_stays_out_and_both_sides_say_why():
-    module_only()
     with sealed(3).start() as cluster:
         cluster.create(replicas=0)
         folder = new_folder()
@@ -211,8 +208,8 @@ def resident_kb(server):
         return int(next(line.split()[1] for line in status if line.startswith("VmRSS")))
 
 
+@pytest.mark.root
 def test_garbage_and_replays_are_counted_and_harmless():
-    module_only()
     with sealed(3).start() as cluster:
         cluster.create(replicas=0)
         recorder = Recorder([s.bus_port for s in cluster])
@@ -278,7 +275,6 @@ def test_garbage_and_replays_are_counted_and_harmless():
 
 
 def test_without_a_secret_the_log_warns():
-    module_only()
     folder = new_folder()
     for name, config in (("open", {}), ("protected", {"protected-mode": "yes"})):
         server = Server(folder, name, config=config).start()
@@ -290,19 +286,9 @@ def test_without_a_secret_the_log_warns():
         check(isinstance(server.ask("CONFIG", "SET", "swim.secret", OLD), RespError), "a secret at run time")
 
 
-def outside_address():
-    """An address of this machine that is not loopback."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.connect(("192.0.2.1", 9))
-        except OSError:
-            raise Skipped("this machine has no address but loopback") from None
-        return probe.getsockname()[0]
-
-
+@pytest.mark.namespaces
 def test_protected_mode_keeps_the_bus_to_this_machine():
-    module_only()
-    address = outside_address()
+    address = OPERATOR  # It belongs to this machine, but is not loopback.
     with Cluster(3, config={"protected-mode": "yes", "bind": "0.0.0.0"}).start() as cluster:
         server = cluster[0]
         for other in cluster[1:]:
@@ -330,7 +316,6 @@ def test_protected_mode_keeps_the_bus_to_this_machine():
 
 
 def test_settings_that_cannot_be():
-    module_only()
     folder = new_folder()
     empty = folder / "empty"
     empty.write_text("# nothing\n")
@@ -352,13 +337,4 @@ def test_settings_that_cannot_be():
 
 
 if __name__ == "__main__":
-    main(
-        test_a_sealed_cluster_forms_and_fails_over,
-        test_the_secret_is_changed_under_load_without_a_lost_packet,
-        test_a_secret_in_the_configuration_stays_and_is_not_shown,
-        test_another_secret_or_none_stays_out_and_both_sides_say_why,
-        test_garbage_and_replays_are_counted_and_harmless,
-        test_without_a_secret_the_log_warns,
-        test_protected_mode_keeps_the_bus_to_this_machine,
-        test_settings_that_cannot_be,
-    )
+    main()

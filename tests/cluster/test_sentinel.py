@@ -6,6 +6,8 @@ import re
 import signal
 import socket
 
+import pytest
+
 from harness import HOST, Client, Cluster, Server, Skipped, check, equal, main, new_folder, settles, take_port, wait_until
 from network import Network
 from processes import spawn
@@ -236,6 +238,7 @@ def test_a_primary_that_was_stopped_does_not_name_itself():
     check(answer in (None, spaced(new).split()), f"its first answer: {answer}")
 
 
+@pytest.mark.smoke
 def test_a_failover_can_be_asked_of_each_and_runs_the_script():
     script = new_folder() / "script"
     script.write_text('#!/bin/sh\n[ -e failed ] || { touch failed; exit 1; }\n'
@@ -345,6 +348,7 @@ def test_a_saving_child_has_none_of_its_sockets():
         os.kill(child, signal.SIGKILL)
 
 
+@pytest.mark.namespaces
 def test_who_is_cut_off_names_no_primary():
     with Network(3, trace=False) as network:
         old, new, arbiter = with_ports(network)
@@ -364,6 +368,7 @@ def test_who_is_cut_off_names_no_primary():
             network.wait_ok()
 
 
+@pytest.mark.namespaces
 def test_protected_mode_keeps_other_machines_out_without_a_password():
     with Network(2, trace=False, config={"protected-mode": "yes"}) as network:
         without, guarded = network
@@ -376,4 +381,4 @@ def test_protected_mode_keeps_other_machines_out_without_a_password():
 
 
 if __name__ == "__main__":
-    main(*[test for name, test in list(globals().items()) if name.startswith("test_")])
+    main()

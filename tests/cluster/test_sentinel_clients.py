@@ -34,7 +34,4 @@ def test_planned_failovers_lose_nothing_and_fail_no_call_that_is_repeated():
 
 
 if __name__ == "__main__":
-    main(
-        test_all_go_on_after_ten_kills_and_lose_no_confirmed_write,
-        test_planned_failovers_lose_nothing_and_fail_no_call_that_is_repeated,
-    )
+    main()

@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 
+from expect import PROGRAMS
 from harness import HOST, LIMIT_FACTOR, Client, Skipped, check, equal, main, new_folder, settles, take_port, wait_until
 from library_writers import wait_writing, writing
 from processes import spawn
@@ -48,7 +49,7 @@ while [ "$(sentinel get-master-addr-by-name | xargs)" = "$HOST $PORT" ]; do slee
 
 @contextlib.contextmanager
 def started(name, *arguments):
-    program, folder = shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin"), new_folder()
+    program, folder = shutil.which(name, path=f"{PROGRAMS}/bin:{PROGRAMS}/sbin"), new_folder()
     if not program:
         raise Skipped(f"no {name} (tools/setup)")
     process = spawn([program, *arguments], folder / "output", folder)
@@ -163,9 +164,4 @@ def test_a_chart_stops_each_primary_in_turn_and_nothing_is_lost():
 
 
 if __name__ == "__main__":
-    main(
-        test_the_exporter_reads_a_sentinel_port_like_a_stock_sentinel,
-        test_the_exporter_reads_the_servers_as_a_primary_and_its_replica,
-        test_haproxy_finds_the_primary_and_does_not_take_the_arbiter_for_one,
-        test_a_chart_stops_each_primary_in_turn_and_nothing_is_lost,
-    )
+    main()

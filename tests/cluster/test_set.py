@@ -3,9 +3,13 @@
 import subprocess
 import time
 
+import pytest
+
 from harness import ROOT, RespError, Server, check, equal, main, new_folder, wait_until
 from sets import DataSet
 from test_metrics import Metrics, name_of
+
+pytestmark = pytest.mark.also_on("8")
 
 AT_PRIMARY = """
 SET heard 1; WAIT 1 0
@@ -48,6 +52,7 @@ def ends_without_answer(client):
         return True
 
 
+@pytest.mark.smoke
 def test_commands_are_those_of_a_plain_server():
     data_set, primary, replica = whole()
     folder, plain = new_folder(), {"cluster-enabled": "no"}
@@ -206,7 +211,4 @@ def test_what_a_replica_put_off_does_not_run_at_the_primary_that_it_becomes():
 
 
 if __name__ == "__main__":
-    main(test_commands_are_those_of_a_plain_server, test_an_arbiter_is_no_primary, test_who_steps_down_ends_its_connections,
-         test_held_commands_run_after_an_abort, test_a_primary_without_its_lease_serves_nobody,
-         test_what_a_pause_put_off_is_not_answered_late, test_confirmed_writes_in_every_database,
-         test_what_a_replica_put_off_does_not_run_at_the_primary_that_it_becomes)
+    main()

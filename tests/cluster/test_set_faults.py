@@ -4,12 +4,16 @@
 import random
 import time
 
+import pytest
+
 from harness import check, equal, main, say, wait_until
 from judge import DONE, JUDGES
 from judge_clients import KINDS, Crowd, Worker
 from network import COMPANION, CROWD, OPERATOR, Network
 from rounds import ROUNDS, SEED
 from sets import DataSet
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.busy]
 
 
 class InDatabase(Worker):
@@ -67,5 +71,4 @@ def test_confirmed_writes_are_linearizable():
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}")
-    main(test_confirmed_writes_are_linearizable)
+    main()

@@ -5,9 +5,13 @@ import concurrent.futures
 import shutil
 import threading
 
+import pytest
+
 from harness import VERSION, Server, check, equal, main, wait_until
 from resp import slot_of
 from sets import DataSet
+
+pytestmark = pytest.mark.also_on("8")
 
 
 def in_database(server, number, *command):
@@ -91,7 +95,7 @@ def test_one_command_forms_it_and_one_makes_it_a_cluster():
     check(counted == keys, "each slot's keys are counted right")
     check("CROSSSLOT" in str(primary.ask("MSET", "a", 1, "b", 2)), "it is a cluster")
     wait_until(lambda: "MOVED" in str(replica.ask("GET", "k")), "so says the replica")
-    if VERSION == "8.1":
+    if VERSION in ("8.1", "9.0"):
         check("MOVE and COPY" in str(primary.ask("CLUSTER", "DISABLE")), "this server has no way back")
     else:
         equal([primary.call(*c.split()) for c in ("CLUSTER DISABLE", "MSET a 1 b 2", "CLUSTER ENABLE")], ["OK"] * 3, "and back")
@@ -103,8 +107,8 @@ def test_one_command_forms_it_and_one_makes_it_a_cluster():
     slot = slot_of("k")
     wait_until(lambda: primary.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", new.id()), "a slot moves")
     wait_until(lambda: new.call("GET", "k") == "1", "to a second shard")
-    check(VERSION == "8.1" or "move all slots" in str(primary.ask("CLUSTER", "DISABLE")), "then there is no way back")
+    check(VERSION in ("8.1", "9.0") or "move all slots" in str(primary.ask("CLUSTER", "DISABLE")), "then there is no way back")
 
 
 if __name__ == "__main__":
-    main(test_it_forms_around_data_and_is_restored, test_one_command_forms_it_and_one_makes_it_a_cluster)
+    main()

@@ -1,8 +1,12 @@
 #!/usr/bin/python3
 """CLUSTER SLOT-STATS with cluster-slot-stats-enabled: bytes and CPU time of a slot's commands, as 9.1 tells of them; on
 earlier releases the number of keys only."""
-from harness import NATIVE, VERSION, Cluster, Skipped, check, equal, main
+import pytest
+
+from harness import VERSION, Cluster, check, equal, main
 from resp import slot_of
+
+pytestmark = [pytest.mark.module_only("the server's own"), pytest.mark.also_on("8.0")]
 
 KEY = "key"
 
@@ -12,9 +16,8 @@ def stats(server, slot):
     return dict(zip(flat[::2], flat[1::2]))
 
 
+@pytest.mark.smoke
 def test_what_a_slot_used():
-    if NATIVE:
-        raise Skipped("the server's own")
     with Cluster(1, config={"cluster-slot-stats-enabled": "yes"}).start() as cluster:
         server = cluster[0]
         server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
@@ -39,4 +42,4 @@ def test_what_a_slot_used():
 
 
 if __name__ == "__main__":
-    main(test_what_a_slot_used)
+    main()

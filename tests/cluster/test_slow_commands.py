@@ -3,6 +3,8 @@
 served, the replica stays connected, nobody takes over. Only a command beyond the stall limit costs its client."""
 import time
 
+import pytest
+
 from harness import NATIVE, Cluster, RespError, Skipped, check, equal, main, say, wait_until
 
 KEY = "counter:{slow}"
@@ -114,10 +116,9 @@ def test_the_server_looks_up_while_a_script_is_slow():
         undisturbed(cluster, attempt, "a script that others hear of")
 
 
+@pytest.mark.module_only("there is no such limit")
 def test_beyond_the_stall_limit():
     """The lease ends, the replica takes over, and the client is cut off: it cannot know whether its command counts."""
-    if NATIVE:
-        raise Skipped("there is no such limit")
 
     def attempt(primary, replica):
         equal(primary.call("SET", KEY, 10), "OK", "SET")
@@ -142,9 +143,4 @@ def test_beyond_the_stall_limit():
 
 
 if __name__ == "__main__":
-    main(
-        test_slow_commands_are_answered_once,
-        test_other_slow_commands,
-        test_the_server_looks_up_while_a_script_is_slow,
-        test_beyond_the_stall_limit,
-    )
+    main()

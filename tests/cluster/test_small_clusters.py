@@ -3,8 +3,10 @@
 arbiter, fail over by themselves. A cluster of two says that it cannot."""
 import time
 
-from harness import NATIVE, Cluster, Skipped, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
-from test_failover import new_primary
+import pytest
+
+from clusters import new_primary
+from harness import Cluster, Writer, check, equal, load_keys, main, missing_keys, say, wait_until
 
 
 def fail_over(cluster, slots, round_name):
@@ -27,9 +29,8 @@ def fail_over(cluster, slots, round_name):
     equal(missing_keys(cluster.addresses, writer.confirmed), [], "confirmed keys that are lost")
 
 
+@pytest.mark.module_only("a native cluster of two primaries never fails over")
 def test_two_primaries_and_two_replicas():
-    if NATIVE:
-        raise Skipped("a native cluster of two primaries never fails over")
     with Cluster(4).start() as cluster:
         cluster.create_small(cluster[:2], [(cluster[2], cluster[0]), (cluster[3], cluster[1])])
         expected = load_keys(cluster.addresses, 500)
@@ -40,9 +41,8 @@ def test_two_primaries_and_two_replicas():
         equal(missing_keys(cluster.addresses, expected), [], "lost keys")
 
 
+@pytest.mark.module_only("a native cluster of one primary never fails over")
 def test_one_primary_one_replica_one_arbiter():
-    if NATIVE:
-        raise Skipped("a native cluster of one primary never fails over")
     with Cluster(3).start() as cluster:
         cluster.create_small(cluster[:1], [(cluster[1], cluster[0])])
         expected = load_keys(cluster.addresses, 500)
@@ -53,10 +53,9 @@ def test_one_primary_one_replica_one_arbiter():
         equal(missing_keys(cluster.addresses, expected), [], "lost keys")
 
 
+@pytest.mark.module_only("native says nothing")
 def test_two_nodes_alone_say_that_they_cannot():
     """One primary and one replica, nobody to witness: it serves, it does not fail over, and it says so."""
-    if NATIVE:
-        raise Skipped("native says nothing")
     with Cluster(2).start() as cluster:
         cluster.create_small(cluster[:1], [(cluster[1], cluster[0])])
         expected = load_keys(cluster.addresses, 200)
@@ -74,8 +73,4 @@ def test_two_nodes_alone_say_that_they_cannot():
 
 
 if __name__ == "__main__":
-    main(
-        test_two_primaries_and_two_replicas,
-        test_one_primary_one_replica_one_arbiter,
-        test_two_nodes_alone_say_that_they_cannot,
-    )
+    main()

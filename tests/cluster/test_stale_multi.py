@@ -75,4 +75,4 @@ def test_python_client_follows_the_redirect():
 
 
 if __name__ == "__main__":
-    main(test_node_clients_follow_the_redirect, test_python_client_follows_the_redirect)
+    main()

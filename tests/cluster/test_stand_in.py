@@ -5,9 +5,13 @@ import os
 import shutil
 import signal
 
+import pytest
+
 from clusters import survives_a_loss
 from disks import Disk
-from harness import NATIVE, Cluster, Server, Skipped, check, equal, main, new_folder, wait_until
+from harness import Cluster, Server, check, equal, main, new_folder, wait_until
+
+pytestmark = pytest.mark.module_only("native servers have no keeper")
 
 LONG_LEASE = {"swim.lease-ttl-ms": 20_000}
 STANDS_IN = "its keeper votes in its place"
@@ -15,8 +19,6 @@ STANDS_IN = "its keeper votes in its place"
 
 def shard(servers, replicas, config):
     """One primary with so many replicas; the other servers have no data."""
-    if NATIVE:
-        raise Skipped("native servers have no keeper")
     return formed(Cluster(servers, config=config), replicas)
 
 
@@ -114,6 +116,7 @@ def test_it_has_the_newest_secret():
         takes_over(replica)
 
 
+@pytest.mark.smoke
 def test_two_servers_alone():
     """The primary has the only vote. Its keeper hands that over, and ends by itself."""
     with shard(2, 1, {"swim.lease-ttl-ms": 500}) as cluster:
@@ -126,8 +129,6 @@ def test_two_servers_alone():
 
 def test_its_disk_fails():
     """It gives no vote that it cannot write down, and ends. The server that comes back on a sound disk has that vote."""
-    if NATIVE:
-        raise Skipped("native servers have no keeper")
     cluster = Cluster(3, config={"swim.lease-ttl-ms": 2_000})
     disk = Disk(cluster[2], "preload")
     with formed(cluster, 1):
@@ -144,4 +145,4 @@ def test_its_disk_fails():
 
 
 if __name__ == "__main__":
-    main(test_it_makes_way, test_it_has_the_newest_secret, test_two_servers_alone, test_its_disk_fails)
+    main()

@@ -6,8 +6,10 @@ import contextlib
 import json
 import time
 
+import pytest
+
 from faults import witness_of
-from harness import NATIVE, Cluster, Skipped, check, equal, main, say, wait_until
+from harness import Cluster, check, equal, main, say, wait_until
 from network import Network
 from sets import DataSet
 
@@ -70,10 +72,9 @@ def comes_back_and_follows(server, survivor, key):
     equal(survivor.role(), "master", f"the role of {survivor}")
 
 
+@pytest.mark.module_only("a native primary needs no replica")
 def test_takeover_by_a_surviving_primary():
     """Its replica and its witness die at the same moment. They come back after all."""
-    if NATIVE:
-        raise Skipped("a native primary needs no replica")
     with Cluster(4, config=CONFIG).start() as cluster:
         cluster.create_small(cluster[:2], [(cluster[2], cluster[0]), (cluster[3], cluster[1])])
         primary, replica = cluster[0], cluster[2]
@@ -97,8 +98,6 @@ def test_takeover_by_a_surviving_primary():
 @contextlib.contextmanager
 def the_last_of_two():
     """(the primary, which was killed; the replica, which has taken over): two nodes are the whole cluster."""
-    if NATIVE:
-        raise Skipped("natively TAKEOVER needs nobody")
     with Cluster(2, config=CONFIG).start() as cluster:
         cluster.create_small(cluster[:1], [(cluster[1], cluster[0])])
         primary, replica = cluster
@@ -110,12 +109,15 @@ def the_last_of_two():
         yield primary, replica
 
 
+@pytest.mark.module_only("natively TAKEOVER needs nobody")
+@pytest.mark.smoke
 def test_takeover_by_the_last_of_two():
     """The primary comes back later than it should."""
     with the_last_of_two() as (primary, replica):
         comes_back_and_follows(primary, replica, "key")
 
 
+@pytest.mark.module_only("natively TAKEOVER needs nobody")
 def test_who_was_forgotten_stays_away():
     """The same, but the lost primary is forgotten before it comes back. By its shard's log it could serve alone."""
     with the_last_of_two() as (primary, replica):
@@ -128,10 +130,9 @@ def test_who_was_forgotten_stays_away():
         check(not serves(primary, "key"), f"{primary} serves beside {replica}")
 
 
+@pytest.mark.module_only("a setting of the module")
 def test_the_setting_when_it_is_too_late():
     """One data set of two servers and an arbiter. The replica is left alone, and is then told to serve."""
-    if NATIVE:
-        raise Skipped("a setting of the module")
     servers = DataSet(config=CONFIG).start()
     primary, (replica,), (arbiter,) = servers.primary(), servers.replicas(), servers.arbiters
     equal(primary.call("SET", "key", "kept"), "OK", "SET")
@@ -148,10 +149,10 @@ def test_the_setting_when_it_is_too_late():
     comes_back_and_follows(primary, replica, "key")
 
 
+@pytest.mark.module_only("a setting of the module")
+@pytest.mark.namespaces
 def test_who_was_cut_off_tells_what_it_dropped():
     """With the setting a primary serves on alone, beside its successor. That one has the majority, and wins."""
-    if NATIVE:
-        raise Skipped("a setting of the module")
     with Network(3, trace=False, config={**CONFIG, SETTING: "yes"}).start() as network:
         primary, replica, witness = network
         network.create_small([primary], [(replica, primary)])
@@ -177,10 +178,4 @@ def test_who_was_cut_off_tells_what_it_dropped():
 
 
 if __name__ == "__main__":
-    main(
-        test_takeover_by_a_surviving_primary,
-        test_takeover_by_the_last_of_two,
-        test_who_was_forgotten_stays_away,
-        test_the_setting_when_it_is_too_late,
-        test_who_was_cut_off_tells_what_it_dropped,
-    )
+    main()

@@ -2,11 +2,15 @@
 """MULTI, EXEC and DISCARD answer what a native cluster answers, line by line; what EXEC runs is replicated as one."""
 import time
 
+import pytest
+
 from clusters import Cluster
 from harness import VERSION, check, equal, main, wait_until
-from module_server import Client, ReplyError
 from resp import tag_of
+from resp3 import Client, ReplyError
 from side_by_side import Pair, begun, replicated
+
+pytestmark = pytest.mark.also_on("8.0")
 
 QUEUE_TIME = """
 a: MULTI
@@ -374,6 +378,7 @@ b: CONFIG SET min-replicas-to-write 0
 """
 
 
+@pytest.mark.smoke
 def test_the_same_answers_as_native():
     pair = Pair()
     pair.talk("queueing", QUEUE_TIME)
@@ -570,12 +575,4 @@ def test_python_clients_follow_a_redirect_inside_of_multi():
 
 
 if __name__ == "__main__":
-    main(
-        test_a_client_that_goes_while_its_script_runs_takes_nothing_down,
-        test_python_clients_follow_a_redirect_inside_of_multi,
-        test_the_same_answers_as_native,
-        test_exec_is_replicated_as_one_transaction,
-        test_a_slot_that_leaves_before_exec_takes_all_of_it_along,
-        test_a_client_that_goes_or_queues_too_much_leaves_nothing_behind,
-        test_client_pause_holds_exec_and_the_commands_inside_are_nobodys,
-    )
+    main()

@@ -5,17 +5,18 @@ host and no zone has most voters of a shard. Without a keeper a kill is the loss
 import json
 import time
 
-from clusters import survives_a_loss
+import pytest
+
+from clusters import new_primary, survives_a_loss
 from faults import witnesses_of
-from harness import NATIVE, Cluster, Skipped, Writer, check, equal, main, missing_keys, say, wait_until
-from test_failover import new_primary
+from harness import Cluster, Writer, check, equal, main, missing_keys, say, wait_until
+
+pytestmark = pytest.mark.module_only("a native shard has no voters of its own")
 
 CONFIG = {"swim.keeper": "no"}
 
 
 def test_two_voters_at_once():
-    if NATIVE:
-        raise Skipped("a native shard has no voters of its own")
     with Cluster(6, config=CONFIG).start() as cluster:
         cluster.create(replicas=1)
 
@@ -62,8 +63,6 @@ def status(server):
 
 def test_each_host_and_each_zone():
     """Zone c has the most servers to spare, and one of its hosts has two of a shard's three."""
-    if NATIVE:
-        raise Skipped("a native shard has no voters of its own")
     cluster = Cluster(7)
     for server, host in zip(cluster, (1, 3, 2, 3, 1, 4, 4)):
         server.host = f"127.0.39.{host}"
@@ -100,4 +99,4 @@ def test_each_host_and_each_zone():
 
 
 if __name__ == "__main__":
-    main(test_two_voters_at_once, test_each_host_and_each_zone)
+    main()

@@ -6,6 +6,8 @@ import re
 import signal
 import time
 
+import pytest
+
 from harness import HOST, NATIVE, Cluster, Server, check, cli, equal, load_keys, main, missing_keys, new_folder, say, wait_until
 from processes import spawn
 from resp import SLOTS, slot_of, tag_of
@@ -66,6 +68,7 @@ def test_create_check_info_call_and_set_timeout():
             equal(server.call("CONFIG", "GET", "cluster-node-timeout"), ["cluster-node-timeout", "3000"], "the timeout")
 
 
+@pytest.mark.smoke
 def test_reshard_there_and_back():
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)
@@ -322,15 +325,4 @@ def test_fix_covers_slots_that_nobody_owns():
 
 
 if __name__ == "__main__":
-    main(
-        test_create_check_info_call_and_set_timeout,
-        test_reshard_there_and_back,
-        test_rebalance_with_weights_and_empty_primaries,
-        test_add_node_del_node_and_again,
-        test_import_from_a_standalone_server,
-        test_backup,
-        test_fix_after_an_interrupted_reshard,
-        test_fix_whatever_was_moved,
-        test_fix_after_a_server_died_in_the_middle,
-        test_fix_covers_slots_that_nobody_owns,
-    )
+    main()

@@ -4,7 +4,9 @@ the other, and shares its vote again when they are back. What CLUSTER INFO says 
 killed."""
 import time
 
-from harness import NATIVE, Cluster, Skipped, check, cli, equal, main, say, wait_until
+import pytest
+
+from harness import Cluster, check, cli, equal, main, say, wait_until
 from resp import RespError
 
 FIELD = "swim_automatic_failover"
@@ -40,9 +42,8 @@ def one_shard(arbiters=1):
     return cluster
 
 
+@pytest.mark.module_only("a native shard has no voters of its own")
 def test_all_others_go_one_after_the_other():
-    if NATIVE:
-        raise Skipped("a native shard has no voters of its own")
     with one_shard(arbiters=3) as cluster:
         primary, replica = cluster[:2]
         wait_told(primary, "yes")
@@ -77,10 +78,9 @@ def test_all_others_go_one_after_the_other():
         wait_until(lambda: serves(replica), f"{replica} takes over", SURVIVES_S)
 
 
+@pytest.mark.module_only("native says nothing")
 def test_the_field_tells_the_truth():
     """Each case is made, read, and tried by the loss of the primary with its keeper; then everything is as before."""
-    if NATIVE:
-        raise Skipped("native says nothing")
 
     def nothing(_primary, _replica, _arbiter):
         return lambda: None
@@ -131,4 +131,4 @@ def test_the_field_tells_the_truth():
 
 
 if __name__ == "__main__":
-    main(test_all_others_go_one_after_the_other, test_the_field_tells_the_truth)
+    main()

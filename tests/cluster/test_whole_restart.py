@@ -4,16 +4,19 @@ file damaged or lost. No confirmed write is lost, and a voter that lost its stat
 import random
 import time
 
+import pytest
+
 from clusters import survives_a_loss
 from faults import witness_of
-from harness import NATIVE, Skipped, check, equal, main, missing_keys, say, wait_until
+from harness import NATIVE, check, equal, main, missing_keys, say, wait_until
 from network import PREFIX, Network
-from rounds import SEED, option
+from rounds import SEED
 from writer import load_keys
+
+pytestmark = pytest.mark.namespaces
 
 LIMIT_S = 120
 CONFIG = {"appendonly": "yes", "appendfsync": "always"}
-option("rounds", 0)  # each of these is one story
 
 
 def formed():
@@ -109,8 +112,6 @@ def voters_are_whole(server):
 
 def one_state_file(spoil, refuses):
     """Of a replica, while everybody is down."""
-    if NATIVE:
-        raise Skipped("only of the module's state file")
     rng = random.Random(SEED)
     network, keys = formed()
     with network:
@@ -135,6 +136,7 @@ def one_state_file(spoil, refuses):
         all_there(network, keys)
 
 
+@pytest.mark.module_only("only of the module's state file")
 def test_a_damaged_state_file():
     def spoil(path, rng):
         data = bytearray(path.read_bytes())
@@ -147,10 +149,10 @@ def test_a_damaged_state_file():
     one_state_file(spoil, refuses=True)
 
 
+@pytest.mark.module_only("only of the module's state file")
 def test_a_lost_state_file():
     one_state_file(lambda path, _rng: path.unlink(), refuses=False)
 
 
 if __name__ == "__main__":
-    say(f"seed {SEED}")
-    main(test_new_addresses, test_some_missing, test_a_damaged_state_file, test_a_lost_state_file)
+    main()

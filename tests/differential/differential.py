@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """What works natively works here: random sequences of commands against a native cluster and one of the module.
 
-usage: differential.py [--server 8.0|8.1|9.1] [--seed N | --seeds A-B | --from N] [--minutes M]
-       differential.py [--server 8.0|8.1|9.1] --play FILE
+usage: differential.py [--server 8.0|8.1|9.0|9.1] [--seed N | --seeds A-B | --from N] [--minutes M]
+       differential.py [--server 8.0|8.1|9.0|9.1] --play FILE
        differential.py --suite [--minutes M]
   --other  with another module beside, which lets clients wait
   --suite  on every server kept.txt and the first 100 seeds, which all have to be without a difference; then new seeds that
@@ -14,6 +14,7 @@ memory of a client.
 """
 import argparse
 import itertools
+import os
 import pathlib
 import re
 import subprocess
@@ -26,12 +27,12 @@ from arguments import catalogue  # noqa: E402
 from expect import MODULE, SERVERS, VERSION, say  # noqa: E402
 from expected import Expected  # noqa: E402
 from memory import too_much  # noqa: E402
-from module_server import VERSIONS  # noqa: E402
 from pair import SERVER, Pair  # noqa: E402
 from sequences import Sequence, read  # noqa: E402
 from shrink import shrunk  # noqa: E402
 
 
+VERSIONS = os.environ.get("VSWIM_VERSIONS", "8.0 8.1 9.0 9.1").split()
 GROUND = 100  # seeds that are always gone over
 
 

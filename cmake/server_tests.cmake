@@ -1,0 +1,61 @@
+# The tests with real servers (tests/cluster), and the modules and libraries that they load.
+
+# trace_module records when commands run, and other_module stands for a third-party module. sick_disk and stepped_clock are
+# preloaded into servers whose disk fails or whose wall clock is set.
+foreach(helper trace_module other_module sick_disk stepped_clock)
+  add_library(${helper} MODULE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/${helper}.cpp)
+  set_target_properties(${helper} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
+  add_dependencies(label_cluster ${helper})
+endforeach()
+foreach(preloaded sick_disk stepped_clock)
+  target_sources(${preloaded} PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/no_deepbind.cpp)
+  target_link_libraries(${preloaded} PRIVATE ${CMAKE_DL_LIBS})
+endforeach()
+
+# The module one minor version on. Its objects come before the archives that hold the same names.
+file(GLOB_RECURSE next_minor_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/src/*.cpp)
+foreach(source IN LISTS next_minor_sources)
+  file(STRINGS ${source} differs REGEX "#include \"base/next_minor.hpp\"")
+  if(NOT differs)
+    list(REMOVE_ITEM next_minor_sources ${source})
+  endif()
+endforeach()
+add_library(vswim_next_minor OBJECT ${next_minor_sources})
+target_compile_definitions(vswim_next_minor PRIVATE VSWIM_NEXT_MINOR=1)
+target_link_libraries(vswim_next_minor PUBLIC vswim_wire vswim_core)
+vswim_shared(valkey_swim_next module.map module runtime)
+target_link_options(valkey_swim_next PRIVATE -Wl,-z,nodelete)
+target_sources(valkey_swim_next PRIVATE $<TARGET_OBJECTS:vswim_next_minor>)
+
+# A stock server can load a module that has a sanitizer only if the sanitizer's library is preloaded.
+set(environment "VSWIM_MODULE=$<TARGET_FILE:valkey_swim>")
+set(server all)
+if(VSWIM_SANITIZE)
+  set(server 8.0) # It alone runs on the libraries that the sanitizers were built for.
+  add_library(jemalloc_shim SHARED ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/jemalloc_shim.c)
+  add_dependencies(label_failover jemalloc_shim)
+  set(sanitizer libasan.so)
+  if(VSWIM_SANITIZE STREQUAL "thread")
+    set(sanitizer libtsan.so)
+  endif()
+  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${sanitizer} OUTPUT_VARIABLE sanitizer
+                  OUTPUT_STRIP_TRAILING_WHITESPACE)
+  list(APPEND environment "VSWIM_PRELOAD=${sanitizer} $<TARGET_FILE:jemalloc_shim>" VSWIM_LIMIT_FACTOR=3)
+endif()
+
+vswim_test(previous_release "" nice -n 10 ${PROJECT_SOURCE_DIR}/tools/build-previous)
+set_tests_properties(previous_release PROPERTIES FIXTURES_SETUP previous_release TIMEOUT 0)
+
+# The markers of the tests decide which script runs on which server, and in which tier.
+set(entries ${PROJECT_BINARY_DIR}/server_tests.cmake)
+add_custom_target(
+  server_test_entries ALL
+  COMMAND ${PYTHON} ${PROJECT_SOURCE_DIR}/tests/cluster/ctest_entries.py ${entries} ${results} ${server}
+          env ${environment} ${runner} ${pytest}
+  COMMENT "Collecting the server tests"
+  VERBATIM)
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/include_server_tests.cmake CONTENT "include(\"${entries}\" OPTIONAL)\n")
+set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${PROJECT_BINARY_DIR}/include_server_tests.cmake)
+
+add_dependencies(label_failover valkey_swim server_test_entries)
+add_dependencies(label_cluster label_failover valkey_swim_next)

@@ -1,0 +1,26 @@
+"""Faults drawn from seeds break no invariant. CI runs fixed seeds, and the release tier adds fresh ones."""
+import json
+import random
+import re
+
+import pytest
+
+WORLDS = {"plain": [], "forming": ["--forming"], "two_losses": ["--losses", 2], "confirmed": ["--confirmed"]}
+
+pytestmark = pytest.mark.parametrize(
+    "first, count", [(1000, 50), (random.randrange(10**4, 10**10), 100)], ids=["fixed", "fresh"]
+)
+
+
+@pytest.mark.parametrize("world", WORLDS)
+def test_no_invariant_breaks(simulate, first, count, world):
+    count *= 3 if world == "plain" else 1
+    output = simulate("shard", "--seeds", f"{first}-{first + count - 1}", "--minutes", 2, *WORLDS[world])
+    assert json.loads(output.splitlines()[-1])["seeds"] == count
+
+
+def test_a_replay_gives_the_same_trace(simulate, first, count):
+    def trace(seed):
+        return re.sub(r'"wall_seconds":[0-9.]*', "", simulate("replay", "--seed", seed, "--minutes", 1, "--trace"))
+
+    assert [seed for seed in (first, first + count - 1, 7) if trace(seed) != trace(seed)] == []
