@@ -67,8 +67,10 @@ void Host::work_on_keys(Instant now) {
   if (!slotless_) keys_.count_by_index();
   listings_.review(now);
   scan_.review();
-  if (keys_.dropper.working()) keys_.dropper.keep_what_came_back(core_.routing());
-  if (keys_.dropper.working() && !situation_.native_replica && !situation_.loading) {
+  // A replica does not learn that a slot has returned to its shard, so no order may outlive the primary role.
+  if (situation_.native_replica || situation_.loading) keys_.dropper.cancel();
+  keys_.dropper.keep_what_came_back(core_.routing());
+  if (keys_.dropper.working()) {
     keys_.dropper.step(ctx_);
     wrote_before_sleep_ = true;
   }

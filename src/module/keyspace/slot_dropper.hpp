@@ -29,6 +29,8 @@ class SlotDropper {
  public:
   explicit SlotDropper(const Api& api) : api_(api), scan_(api) {}
   void drop(const std::vector<core::Slot>& slots);
+  // Forgets all orders. Core repeats those that still hold once this server is a primary again.
+  void cancel() { slots_.reset(); }
   bool working() const { return slots_.any(); }
   void step(Ctx* ctx);
   // The slot is served here again: what is in it stays.
