@@ -7,6 +7,23 @@
 #include "module/keyspace/slot_dropper.hpp"
 
 namespace vswim::module {
+namespace {
+
+// The name of the module data type in a DUMP payload, or nothing for a built-in type. Such a payload begins with two fixed
+// bytes and a big-endian 64-bit number: nine characters of six bits each, then ten bits of version.
+std::string module_type_in(std::string_view payload) {
+  constexpr std::string_view header = "\x07\x81";
+  constexpr std::string_view alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  if (!payload.starts_with(header)) return {};
+  std::uint64_t id = 0;
+  for (const char byte : payload.substr(header.size(), sizeof id))
+    id = id << 8 | static_cast<std::uint8_t>(byte);
+  std::string type;
+  for (int shift = 58; shift >= 10; shift -= 6) type += alphabet[(id >> shift) % alphabet.size()];
+  return type;
+}
+
+}  // namespace
 
 void SlotImport::clear() {
   waiting_.clear();
@@ -66,6 +83,12 @@ std::string SlotImport::write(Ctx* ctx, const core::MovedKey& key) {
     const Reply reply(api_, api_.CallReplicated(ctx, "PEXPIREAT", "bl", key.name.data(), key.name.size(),
                                                 static_cast<long long>(key.expires_at_ms)));
     return error_of(reply, "PEXPIREAT");
+  }
+  // Outside a client's command, the server takes a type that it does not know for a corrupt RDB file, and exits.
+  if (const auto type = module_type_in(*key.payload); !type.empty()) {
+    const Reply scan(api_, api_.Call(ctx, "SCAN", "ccccc", "0", "COUNT", "1", "TYPE", type.c_str()));
+    if (error_of(scan, "SCAN").starts_with("ERR unknown type name"))
+      return "the module for the data type " + type + " is not loaded";
   }
   const Reply reply(api_, api_.CallReplicated(ctx, "RESTORE", "blbcc", key.name.data(), key.name.size(),
                                               static_cast<long long>(key.expires_at_ms), key.payload->data(),

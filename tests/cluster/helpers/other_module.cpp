@@ -9,6 +9,8 @@
 //   DOC.CALLAS word...       the same with the rights of the client's user
 //   DOC.LATER word...        the same as DOC.CALL from a timer, when no command runs; DOC.ANSWER: its reply
 //   DOC.LATE key             answers a moment later
+//   DOC.WAIT key             blocks on the key until the client leaves
+//   DOC.NEW key              stores a value of its own data type, if the module is named "typed"
 //   DOC.RUN program          twice, in a forked child and by system(); its exit codes added
 #include <sys/wait.h>
 #include <unistd.h>
@@ -55,6 +57,10 @@ BlockedClient* (*BlockClient)(Ctx*, CommandFunction, CommandFunction, void (*)(C
 int (*UnblockClient)(BlockedClient*, void*);
 int (*GetContextFlags)(Ctx*);
 int (*SubscribeToKeyspaceEvents)(Ctx*, int, int (*)(Ctx*, int, const char*, String*));
+BlockedClient* (*BlockClientOnKeys)(Ctx*, CommandFunction, CommandFunction, void*, long long, String**, int,
+                                    void*);
+void* (*CreateDataType)(Ctx*, const char*, int, const void*);
+int (*ModuleTypeSetValue)(Key*, void*, void*);
 
 std::string answer;  // of DOC.LATER
 
@@ -153,6 +159,33 @@ int late(Ctx* ctx, String**, int) { return have_wait(ctx, say_late); }
 // As valkey-search does until it has indexed a write. Servers before 9.0 do not let a module do that.
 int on_hash(Ctx* ctx, int, const char*, String*) { return have_wait(ctx, nullptr); }
 
+int not_ready(Ctx*, String**, int) { return 1; }
+int wait_on_key(Ctx* ctx, String** words, int count) {
+  if (count != 2) return WrongArity(ctx);
+  BlockClientOnKeys(ctx, not_ready, say_late, nullptr, 0, words + 1, 1, nullptr);
+  return 0;
+}
+
+// Values of this type have no content, so they all share one address.
+void* data_type = nullptr;
+struct TypeMethods {
+  unsigned long long version = 1;
+  void* (*load)(void*, int) = [](void*, int) -> void* { return &data_type; };
+  void (*save)(void*, void*) = [](void*, void*) {};
+  void* unused[3] = {};
+  void (*release)(void*) = [](void*) {};
+};
+
+int new_value(Ctx* ctx, String** words, int count) {
+  if (count != 2 || !data_type) return WrongArity(ctx);
+  constexpr int write = 2;
+  Key* key = OpenKey(ctx, words[1], write);
+  ModuleTypeSetValue(key, data_type, &data_type);
+  CloseKey(key);
+  ReplicateVerbatim(ctx);
+  return ReplyWithSimpleString(ctx, "OK");
+}
+
 int run_program(Ctx* ctx, String** words, int count) {
   if (count != 2) return WrongArity(ctx);
   std::size_t length = 0;
@@ -201,6 +234,9 @@ extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* c
   BIND(UnblockClient);
   BIND(GetContextFlags);
   BIND(SubscribeToKeyspaceEvents);
+  BIND(BlockClientOnKeys);
+  BIND(CreateDataType);
+  BIND(ModuleTypeSetValue);
 #undef BIND
   if (!bound) return 1;
   std::size_t length = 0;
@@ -208,6 +244,8 @@ extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* c
   SetModuleAttribs(ctx, name, 1, 1);
   constexpr int hashes = 1 << 6;
   if (std::strcmp(name, "late") == 0 && SubscribeToKeyspaceEvents(ctx, hashes, on_hash) != 0) return 1;
+  const TypeMethods methods;
+  if (std::strcmp(name, "typed") == 0) data_type = CreateDataType(ctx, "doc-Type1", 3, &methods);
   const bool made = CreateCommand(ctx, "doc.set", set, "write deny-oom", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.fill", fill, "write", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.two", two, "write getkeys-api", 0, 0, 0) == 0 &&
@@ -216,6 +254,8 @@ extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* c
                     CreateCommand(ctx, "doc.later", later, "", 0, 0, 0) == 0 &&
                     CreateCommand(ctx, "doc.answer", show, "readonly", 0, 0, 0) == 0 &&
                     CreateCommand(ctx, "doc.late", late, "readonly", 1, 1, 1) == 0 &&
+                    CreateCommand(ctx, "doc.wait", wait_on_key, "write blocking", 1, 1, 1) == 0 &&
+                    CreateCommand(ctx, "doc.new", new_value, "write", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.run", run_program, "", 0, 0, 0) == 0;
   return made ? 0 : 1;
 }
