@@ -72,9 +72,7 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
                [this](std::string_view key) { keys_.touched(key); },
                [this](String** words, bool shard) { return publications_.publishes_now(words, shard); },
                [this](std::uint64_t client) { usage_.before_command(client); },
-               [this](std::uint64_t client, core::Slot slot, bool write) {
-                 return confirmations_.lets_through(client, slot, write);
-               },
+               [this](core::Slot slot, bool write) { return confirmations_.lets_through(slot, write); },
                [this](std::uint64_t client, std::string_view what, std::string_view value) {
                  if (engine_.followers.says(client, what, value)) confirmations_.answered();
                },

@@ -55,7 +55,8 @@ void Host::key_written(Ctx* ctx, String* key, bool evicted) {
   fence_.write_seen(core_.routing(), evicted, filter_.inner.client());
   if (!confirmations_.watches()) return;
   confirmations_.wrote(core::key_slot(api_.text(key)));
-  confirmations_.hold_reply(ctx);
+  ClientState* client = clients_.find(api_.GetClientId(ctx));
+  if (client && std::exchange(client->reply_awaits_write, false)) confirmations_.hold_reply(ctx);
 }
 
 void Host::emptied() {

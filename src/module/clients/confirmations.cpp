@@ -34,19 +34,14 @@ Confirmations::Word Confirmations::await(std::uint64_t client) {
   return turn.state;
 }
 
-bool Confirmations::lets_through(std::uint64_t client, core::Slot slot, bool write) {
+bool Confirmations::lets_through(core::Slot slot, bool write) const {
   constexpr int holds_replies = 0x00090000;  // 9.0
-  writes_ = 0;
   if (may_be_lost(slot)) return false;
-  if (!write) return true;
-  if (api_.GetServerVersion() < holds_replies || beside_others_ || !enough()) return false;
-  writes_ = client;
-  return true;
+  return !write || (api_.GetServerVersion() >= holds_replies && !beside_others_ && enough());
 }
 
 void Confirmations::hold_reply(Ctx* ctx) {
-  if (writes_ == 0 || api_.GetClientId(ctx) != writes_) return;
-  const std::uint64_t client = std::exchange(writes_, 0);
+  const std::uint64_t client = api_.GetClientId(ctx);
   BlockedClient* blocked = api_.BlockClient(ctx, nullptr, nullptr, nullptr, 0);
   if (!blocked) return tell_unknown(client);
   open_turn().replies.push_back({client, blocked});

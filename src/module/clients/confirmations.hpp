@@ -39,10 +39,10 @@ class Confirmations {
   Word await(std::uint64_t client);
   // This command may run in the server as ever: what it reads cannot be lost, and where it writes its reply is held by
   // the server. A release before 9.0 cannot do that: there this module runs such a command.
-  bool lets_through(std::uint64_t client, core::Slot slot, bool write);
+  bool lets_through(core::Slot slot, bool write) const;
   // Before anything runs: from here on it is known which slots were written.
   void begin();
-  // A key is being written.
+  // Called from the notification of a write that was let through.
   void hold_reply(Ctx* ctx);
   // Of all modules the server lets only one hold a reply, and others may want to.
   void beside_others(bool others) { beside_others_ = others; }
@@ -121,7 +121,6 @@ class Confirmations {
   std::optional<std::uint64_t> had_{};
   std::vector<core::Slot> wrote_now_;  // since the last look: `not_sent`
   bool watches_ = false, answered_ = false, beside_others_ = false;
-  std::uint64_t writes_ = 0;  // the client whose reply is to be held when its command has written
   Instant next_question_{};
   core::ConfirmationFigures figures_;
 };

@@ -122,6 +122,7 @@ bool HeldClients::reads_what_lasts(Held& held) const {
   const int count = static_cast<int>(words.size());
   const Command* command = words.empty() ? nullptr : run_as_.find(words.data(), count);
   if (!command || command->write || command->may_write || command->script) return false;
+  if (!command->confirms_directly) return false;
   const auto slot = filter_.router.slots_of(*command, {api_, nullptr, count, words.data()}).slot;
   return slot != ClientState::no_slot && !confirmations_.may_be_lost(static_cast<core::Slot>(slot));
 }

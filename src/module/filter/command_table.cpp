@@ -22,6 +22,18 @@ std::uint64_t number_of(std::string_view name) {
 constexpr std::string_view writers_unflagged[] = {"eval",     "evalsha", "eval_ro",  "evalsha_ro", "fcall",
                                                   "fcall_ro", "publish", "spublish", "pfcount"};
 
+// The server can hold a reply only from a write's keyspace notification on. These writes are known to release nothing
+// before it; others, such as GETDEL, do.
+constexpr std::string_view writes_that_notify_first[] = {
+    "set",  "setnx",  "setex",  "psetex",  "mset", "append",  "incr", "incrby",  "decr",  "decrby",
+    "del",  "unlink", "expire", "pexpire", "hset", "hmset",   "hdel", "hincrby", "lpush", "rpush",
+    "lpop", "rpop",   "sadd",   "srem",    "zadd", "zincrby", "zrem", "xadd"};
+
+// Consumer groups change without a notification, so nothing tells whether what these commands read is confirmed.
+bool reads_consumer_groups(std::string_view name) {
+  return name == "xpending" || name == "dump" || name.starts_with("xinfo");
+}
+
 }  // namespace
 
 void classify(Command& command) {
@@ -37,6 +49,8 @@ void classify(Command& command) {
   command.names_no_key = command.name == scan_name;
   // Consumer groups: XACK and its relatives.
   command.silent |= command.write && command.name.starts_with('x') && command.name != "xadd";
+  command.confirms_directly = command.write ? std::ranges::count(writes_that_notify_first, command.name) > 0
+                                            : !reads_consumer_groups(command.name);
   command.script = command.name.starts_with("eval") || command.name.starts_with("fcall");
   command.plain = command.first > 0 && command.step > 0 && command.specs.empty() && !command.ask_server &&
                   command.special == Special::none && !command.container && !command.may_write &&

@@ -90,7 +90,9 @@ struct Command {
   bool no_multi = false;      // refused inside of a transaction
   bool names_no_key = false;  // the argument that routes it is no key
   bool silent = false;        // may change keys without a notification
-  bool plain = false;         // nothing above but write; its keys are first to last
+  bool of_module = false;
+  bool confirms_directly = false;  // The server may run it for a client that wants confirmed replies.
+  bool plain = false;              // nothing above but write; its keys are first to last
   unsigned checks = 0;
   Special special = Special::none;
   bool ask_server = false;            // only the server can tell its keys

@@ -60,6 +60,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   if (left_over != Order::none) drop_order_word(*client);
   client->waiting_slot = ClientState::no_slot;
   client->brings_keys = false;
+  client->reply_awaits_write = false;
   inner.outermost(id, call.asking, client->readonly);
   if (client->own_transaction && client->own_exec)
     end_own_transaction(*client);  // whatever EXEC was answered
@@ -146,6 +147,16 @@ Instant Filter::time_for(const Command& command) {
   return command.script ? runtime::instant_now() : fence.about_now(table);
 }
 
+// Like GETSET, it replies before it writes.
+static bool is_set_with_get(const Call& call) {
+  if (call.command.name != "set") return false;
+  for (int i = 3; i < call.arguments.count; ++i) {
+    // The server compares options as C strings, so it ignores whatever follows a zero byte.
+    if (equal_ignoring_case(call.arguments[i].substr(0, 3), "get")) return true;
+  }
+  return false;
+}
+
 // Nothing about it is special, and its slot is served here as ever.
 bool Filter::passes_at_once(const Call& call) {
   const Command& command = call.command;
@@ -159,11 +170,12 @@ bool Filter::passes_at_once(const Call& call) {
   }
   const Instant now = fence.about_now(table);
   if (!core::serves_as_ever(table, slot, now) || is_paused()) return false;
-  // The server holds the reply of a write that it tells of.
-  const bool tells = command.write && !command.silent;
-  if (confirms(call.client) &&
-      (!hooks.lets_through(call.client.id, slot, tells) || command.silent || call.client.may_be_subscribed))
-    return false;
+  if (confirms(call.client)) {
+    if (!command.confirms_directly || is_set_with_get(call) || call.client.may_be_subscribed ||
+        !hooks.lets_through(slot, command.write))
+      return false;
+    call.client.reply_awaits_write = command.write;
+  }
   inner.let_through(now);
   fence.served_plain(table);
   return true;
@@ -199,7 +211,7 @@ void Filter::on_keys(const Call& call) {
   if (held && command.blocking && on_blocking(call, keys.slot, held)) return;
   // That a key has moved is not told while a replica may still have it: after a failover it would be read here again.
   if (verdict.decision == Decision::ask && confirms(client) && !client.in_transaction &&
-      !cannot_wait(client) && !hooks.lets_through(client.id, static_cast<core::Slot>(keys.slot), false)) {
+      !cannot_wait(client) && !hooks.lets_through(static_cast<core::Slot>(keys.slot), false)) {
     if (command.blocking && on_blocking(call, keys.slot, true)) return;
     return replacement.order(call, Order::hold,
                              checks_of_late(command, router.checks_of(command, call.arguments)));
@@ -295,10 +307,9 @@ bool Filter::awaits_replicas(const Call& call, std::int32_t slot) {
     call.client.brings_keys = true;
   if (!confirms(call.client) || call.client.in_transaction) return false;
   const Command& command = call.command;
-  const bool lasts = slot != ClientState::no_slot &&
-                     hooks.lets_through(call.client.id, static_cast<core::Slot>(slot), false);
+  const bool lasts = slot != ClientState::no_slot && hooks.lets_through(static_cast<core::Slot>(slot), false);
   const bool reads = !command.write && !command.may_write && !command.script && !command.blocking;
-  if (reads && lasts) return false;
+  if (reads && lasts && command.confirms_directly) return false;
   if (cannot_wait(call.client)) {
     replacement.fail(call, std::string("ERR ") + cannot_wait_text);
   } else if (!call.command.blocking || !on_blocking(call, slot, true)) {
@@ -345,8 +356,9 @@ bool Filter::is_refused_now(const Call& call) {
 bool Filter::on_blocking(const Call& call, std::int32_t slot, bool held) {
   if (!asks_to_wait(call.command, call.arguments)) return false;
   const bool can_look = !call.client.no_touch && call.command.special != Special::stream_read;
-  if (!held &&
-      (!hooks.may_wait_here(call.client) || (can_look && router.finds_a_key(call.command, call.arguments)))) {
+  // The server crashes if a call that another module has blocked is aborted.
+  if (!held && (call.command.of_module || !hooks.may_wait_here(call.client) ||
+                (can_look && router.finds_a_key(call.command, call.arguments)))) {
     call.client.waiting_slot = slot;
     somebody_may_wait = true;
     call.client.waiting_writes = call.command.write;

@@ -36,7 +36,7 @@ class Filter {
     std::function<bool(String** words, bool shard)> published;
     std::function<void(std::uint64_t)> before;  // a command of this client
     // It may run at once, though its reply is to say what no failover can lose.
-    std::function<bool(std::uint64_t client, core::Slot, bool write)> lets_through;
+    std::function<bool(core::Slot, bool write)> lets_through;
     std::function<void(std::uint64_t client, std::string_view what, std::string_view value)> follower_says;
     std::function<void(std::uint64_t client)> forget_transaction;  // nothing of it will run
     std::function<bool(std::string_view)> arrives;                 // this key

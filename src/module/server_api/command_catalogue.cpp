@@ -88,6 +88,7 @@ void read_command(const Reader& read, CallReply* reply, CommandTable& table) {
   command.typed = typed_name(read.api.names, command.name);
   command.write = read.has(flags, "write");
   command.silent = command.write && of_module;  // whether it tells is up to the module
+  command.of_module = of_module;
   command.may_write = read.has(flags, "may_replicate");
   command.pubsub = read.has(flags, "pubsub");
   command.blocking = read.has(flags, "blocking");

@@ -1,0 +1,52 @@
+#!/usr/bin/python3
+"""The data types and blocking commands of other modules do not bring a server down."""
+import pytest
+
+from harness import MODULE, Cluster, check, equal, main, wait_until
+from resp import tag_of
+from test_migrate_slots import migrate, wait_ended
+
+pytestmark = [pytest.mark.module_only("a native cluster moves no slots beside this module"), pytest.mark.also_on("8")]
+
+KEY = tag_of(0)
+
+
+@pytest.fixture
+def cluster():
+    """Three primaries, of which the last lacks the other module."""
+    with Cluster(3) as servers:
+        for server in servers[:2]:
+            server.modules = [f"{MODULE.parent}/other_module.so typed"]
+        servers.start().create(replicas=0)
+        yield servers
+
+
+def test_a_key_moves_only_to_a_server_that_knows_its_type(cluster):
+    source, with_module, without_module = cluster
+    source.call("DOC.NEW", KEY)
+    refused = wait_ended(source, migrate(source, without_module, (0, 0)), "failed")
+    check("data type doc-Type1 is not loaded" in refused["message"], f"the reason is given: {refused}")
+    equal(without_module.call("DBSIZE"), 0, "keys at the target")
+    wait_ended(source, migrate(source, with_module, (0, 0)))
+    equal(wait_until(lambda: with_module.call("TYPE", KEY), "the slot is served"), "doc-Type1", "the key's type")
+
+
+def test_a_blocked_client_disconnects_or_is_redirected(cluster):
+    source, target, _ = cluster
+
+    def wait_for_blocked_clients(count):
+        wait_until(lambda: source.call("CLIENT", "LIST").count("flags=b") == count, f"{count} clients are blocked")
+
+    leaving, staying = source.connect(), source.connect()
+    for client in (leaving, staying):
+        client.send(["DOC.WAIT", KEY])
+    wait_for_blocked_clients(2)
+    leaving.close()
+    wait_for_blocked_clients(1)
+    wait_ended(source, migrate(source, target, (0, 0)))
+    equal(str(staying.read()), f"MOVED 0 {target.host}:{target.port}", "the reply to the blocked client")
+    equal(source.call("PING"), "PONG", "the server still runs")
+
+
+if __name__ == "__main__":
+    main()
