@@ -7,7 +7,7 @@ import time
 import pytest
 
 from clusters import Cluster
-from harness import check, equal, main, wait_until
+from harness import VERSION, check, equal, main, wait_until
 from resp import tag_of
 from resp3 import Client, ReplyError
 from side_by_side import begun, start
@@ -520,7 +520,9 @@ def test_transactions_keep_to_the_limits_of_clients():
             check(10 < (queue_until_it_ends(greedy, value) or 0) <= 35, f"native {native}: it is ended at its limit")
             equal(spared.ask("EXEC"), ["OK"] * 5, "who is spared")
             equal(int(server.fields("INFO", "stats")["evicted_clients"]) - ended, 1, f"native {native}: evicted_clients")
-        with clients(server) as [last], settings(server, client_output_buffer_limit="normal 20mb 0 0"):
+        # 9.0 does not count a reply against the limit if it avoids copying the value.
+        copying = {"min_string_size_avoid_copy_reply": 0} if VERSION == "9.0" else {}
+        with clients(server) as [last], settings(server, client_output_buffer_limit="normal 20mb 0 0", **copying):
             for script in ([], ["EVAL", "return 1", "0"]):  # such a transaction runs on its own
                 before = int(server.fields("INFO", "stats")["client_output_buffer_limit_disconnections"])
                 client = Client(server.port)

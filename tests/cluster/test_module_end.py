@@ -48,5 +48,11 @@ def test_every_way_to_shut_down():
         equal(c.ask("PING"), "PONG", "still there")
 
 
+@pytest.mark.versions("9", reason="SHUTDOWN SAFE came with 9.0")
+def test_shutdown_safe_is_refused_at_a_primary_with_slots():
+    with SingleNode() as server:
+        check_error(serve_all_slots(server).ask("SHUTDOWN", "SAFE"), "ERR Errors trying to SHUTDOWN", "SHUTDOWN SAFE")
+
+
 if __name__ == "__main__":
     main()

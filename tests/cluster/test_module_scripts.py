@@ -41,7 +41,7 @@ def test_scripts_keep_to_served_slots():
                     "ERR DB index is out of range" if VERSION >= "9" else "ERR SELECT is not allowed in cluster mode",
                     "SELECT 1 inside")
         check_error(c.ask("EVAL", "return server.call('MGET', 'x', 'y')", "0"),
-                    "ERR Attempted to access a non local key in a cluster node" if VERSION >= "9" else
+                    "ERR Attempted to access a non local key in a cluster node" if VERSION >= "9.1" else
                     "ERR Command 'mget' in script attempted to access keys that don't hash to the same slot",
                     "cross-slot command inside")
         c("MULTI")

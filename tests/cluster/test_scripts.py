@@ -162,7 +162,7 @@ a: CLUSTER ADDSLOTS 100
 """
 
 
-@pytest.mark.versions("8", reason="a native 9.1.2 refuses every later call of every script once one of them met a foreign key")
+@pytest.mark.versions("8", reason="a native 9.x refuses every later call of every script once one of them met a foreign key")
 def test_the_same_answers_as_native():
     pair = Pair()
     pair.talk("declared keys", DECLARED)

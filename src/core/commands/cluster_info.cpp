@@ -129,7 +129,7 @@ std::string cluster_info(const Machine& m, Instant now) {
   number("cluster_slots_ok", static_cast<std::uint64_t>(slots.ok));
   number("cluster_slots_pfail", static_cast<std::uint64_t>(slots.pfail));
   number("cluster_slots_fail", static_cast<std::uint64_t>(slots.fail));
-  if (server_at_least(m, 9, 1)) add_unwell(m, health, number);
+  if (server_at_least(m, 9, 0)) add_unwell(m, health, number);
   number("cluster_known_nodes", m.view.members().size());
   number("cluster_size", serving.size());
   number("cluster_current_epoch", std::max(current_epoch(m), epoch));

@@ -14,7 +14,7 @@ constexpr const char* refused = "ERR Errors trying to SHUTDOWN. Check logs.";
 bool before_shutdown(Filter& filter, const Call& call) {
   std::vector<std::string> words;
   bool safe = false, force = false;
-  constexpr int version_with_safe = 0x00090100;  // 9.1
+  constexpr int version_with_safe = 0x00090000;  // 9.0
   const bool knows_safe = filter.api.GetServerVersion() >= version_with_safe;
   for (int i = 1; i < call.arguments.count; ++i) {
     force |= call.arguments.has(i, "force");

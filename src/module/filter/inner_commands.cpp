@@ -9,7 +9,7 @@ namespace vswim::module {
 using core::Decision;
 
 namespace {
-constexpr int looks_for_keys_first = 0x00090000;  // 9.0, whose words are shorter, too
+constexpr int looks_for_keys_first = 0x00090100;  // 9.1, whose words are shorter, too
 constexpr const char* foreign_key = "ERR Attempted to access a non local key in a cluster node";
 }  // namespace
 
@@ -68,7 +68,7 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   const auto fail = [&](const std::string& text) {
     if (user_may(arguments)) replacement_.say(arguments, text, router_.checks_of(command, arguments));
   };
-  // Up to 8.1 the server looks for the keys last.
+  // Up to 9.0 the server looks for the keys last.
   const auto error = [&](const std::string& text) {
     if (!keys_first) return fail(text);
     if (user_may(arguments)) replacement_.say(arguments, text);
