@@ -36,7 +36,7 @@ class Client:
     def _bytes(self, count):
         while len(self.buffer) < count + 2:
             self._fill()
-        data, self.buffer = self.buffer[:count], self.buffer[count + 2 :]
+        data, self.buffer = self.buffer[:count], self.buffer[count + 2:]
         return data
 
     def read(self):

@@ -59,7 +59,7 @@ def test_every_form_of_a_write():
             equal(client.call("EXEC"), [3, "abc"], "EXEC")
             equal(client.call("RPUSH", key + "list", "x"), 1, "RPUSH")
             equal(client.call("BLPOP", key + "list", 0), [key + "list", "x"], "BLPOP")
-            equal(client.call("WAIT", 1, 1000), 1, "WAIT")
+            equal(client.call("WAIT", 1, 0), 1, "WAIT")
             equal(client.pipeline([["INCR", key + "n"]] * 50)[-1], 50 * time_of_it, "a pipeline in order")
             replies = [replica.connect().pipeline([["READONLY"], ["GET", key]])[1]]
             equal(replies, ["abc"], "the replica has it")

@@ -86,7 +86,6 @@ def read_many(server, keys):
 
 
 @pytest.mark.module_only("native acknowledges them")
-@pytest.mark.smoke
 def test_a_primary_that_sleeps_through_its_failover():
     with Cluster(6).start() as cluster:
         cluster.create(replicas=1)

@@ -182,6 +182,7 @@ def test_with_io_threads():
     run(THREADS[VERSION])
 
 
+@pytest.mark.smoke
 def test_alone():
     run({}, traced=False)
 

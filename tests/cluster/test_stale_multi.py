@@ -53,8 +53,8 @@ def follow(cases):
 
 def test_node_clients_follow_the_redirect():
     there = [library for library in ("ioredis", "iovalkey") if (NODE_MODULES / library).exists()]
-    if not shutil.which("node") or not there:
-        raise Skipped("no node, or neither ioredis nor iovalkey below build/node")
+    if not shutil.which("node") or len(there) < 2:
+        raise Skipped("it needs node, ioredis and iovalkey (tools/setup)")
 
     def starter(library):
         return lambda port, key: start_client(["node", "stale_multi.js", library], port, key, NODE_PATH=str(NODE_MODULES))

@@ -543,11 +543,7 @@ def test_python_clients_follow_a_redirect_inside_of_multi():
     cluster = begun(Cluster(2).start())
     cluster.create_small(cluster[:2], [])
     for module, slot in (("valkey", 10000), ("redis", 10001)):
-        try:
-            library = __import__(module)
-        except ImportError:
-            print(f"     no python3-{module} here")
-            continue
+        library = pytest.importorskip(module)
         # A single connection that hears MOVED inside of MULTI, as a stale client of a cluster does.
         key = "{" + tag_of(slot) + "}" + module
         pipe = library.Redis(port=cluster[0].port).pipeline(transaction=True)

@@ -31,7 +31,7 @@ PARTS = (
          ("label_threads", "label_failover"), "tsan"),
     Part("fresh-seeds", "release", "600 random seeds in the simulator", "fresh", ("simulate",)),
     Part("separate", "release", "unit tests, with each file compiled separately", "unit", ("all",), "separate"),
-    Part("asan-servers", "release", "every server test under ASan and UBSan", "cluster", ("label_cluster",), "asan", servers=True),
+    Part("asan-servers", "release", "every server test under ASan", "cluster", ("label_cluster",), "asan", servers=True),
     Part("compat", "release", "client libraries and Valkey's own test suites", "compat", ("valkey_swim",)),
     Part("fuzz", "release", "libFuzzer on every parser", "libfuzzer"),
     Part("tidy", None, "clang-tidy on all of src/, old code included", "tidy"),
