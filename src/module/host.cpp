@@ -191,14 +191,20 @@ void Host::after_beat() {
   arm(now);
 }
 
+void Host::shut_down_on_signal(Instant now, int signal) {
+  const auto mode = settings_.server().text(signal == SIGINT ? "shutdown-on-sigint" : "shutdown-on-sigterm");
+  const auto has = [&](const char* option) { return mode.find(option) != std::string_view::npos; };
+  if (has("safe") && !has("force") && !slotless_ && shutdown_is_unsafe(core_.routing())) {
+    log_.warning("not shutting down: the option 'safe' is set, and this server is a primary with slots");
+    return graceful_.stay();
+  }
+  graceful_.begin_by_signal(now);
+  stop_serving(has("failover"));
+}
+
 void Host::work(Instant now) {
   const int signal = graceful_.waiting_signal();
-  if (signal != 0 && graceful_.state() == GracefulEnd::State::running) {
-    graceful_.begin_by_signal(now);
-    const auto wish =
-        settings_.server().text(signal == SIGINT ? "shutdown-on-sigint" : "shutdown-on-sigterm");
-    stop_serving(wish.find("failover") != std::string_view::npos);
-  }
+  if (signal != 0 && graceful_.state() == GracefulEnd::State::running) shut_down_on_signal(now, signal);
   feed_core(now);
   if (!imported_.empty() && actions_.empty()) {
     report_engine(now);  // the offset behind the keys written

@@ -141,6 +141,7 @@ class Host {
  private:
   bool start_node(std::string& error);
   void work(Instant now);
+  void shut_down_on_signal(Instant now, int signal);
   void after_beat();
   bool pulse(Instant now);
   void feed_core(Instant now);

@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from harness import check, equal, main
+from harness import check, equal, main, wait_until
 from single_node import SingleNode, check_error, serve_all_slots
 
 pytestmark = pytest.mark.also_on("8")
@@ -50,8 +50,13 @@ def test_every_way_to_shut_down():
 
 @pytest.mark.versions("9", reason="SHUTDOWN SAFE came with 9.0")
 def test_shutdown_safe_is_refused_at_a_primary_with_slots():
-    with SingleNode() as server:
+    with SingleNode({"shutdown-on-sigterm": "safe"}) as server:
         check_error(serve_all_slots(server).ask("SHUTDOWN", "SAFE"), "ERR Errors trying to SHUTDOWN", "SHUTDOWN SAFE")
+        for count in (1, 2):
+            server.terminate()
+            wait_until(lambda: server.log().count("not shutting down") == count and server.call("SET", "a", 1), "it keeps serving")
+        server.call("CONFIG", "SET", "shutdown-on-sigterm", "safe force")
+        ends(server, "SIGTERM with force", server.terminate)
 
 
 if __name__ == "__main__":

@@ -46,6 +46,10 @@ bool failover_asked(const std::vector<std::string>& arguments) {
                              [](const auto& argument) { return equal_ignoring_case(argument, "failover"); });
 }
 
+bool shutdown_is_unsafe(const core::RoutingTable& table) {
+  return table.primary_here && std::ranges::find(table.served, true) != table.served.end();
+}
+
 std::string shutdown_setting(const std::vector<std::string>& arguments) {
   std::string setting;
   for (const auto& argument : arguments) {

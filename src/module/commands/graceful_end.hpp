@@ -21,6 +21,8 @@ namespace vswim::module {
 bool shutdown_hands_over(const std::vector<std::string>& arguments);
 // FAILOVER: to a replica with cluster-replica-no-failover, too, if no other one can.
 bool failover_asked(const std::vector<std::string>& arguments);
+// Whether the option SAFE refuses a shutdown.
+bool shutdown_is_unsafe(const core::RoutingTable& table);
 // The same wish as a value of the server's shutdown-on-sigterm.
 std::string shutdown_setting(const std::vector<std::string>& arguments);
 
@@ -57,10 +59,10 @@ class GracefulEnd {
   }
   // Lets the server end by its own handler, as its cron does it.
   void finish(Instant now);
+  void stay();  // The shutdown was refused.
 
  private:
   void start(Instant now);
-  void stay();  // the server refused to go
   bool server_is_ending() const;
   void set_mode(const std::string& value) const;
 

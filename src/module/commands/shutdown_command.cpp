@@ -25,8 +25,7 @@ bool before_shutdown(Filter& filter, const Call& call) {
     }
   }
   filter.ends_by_force |= force;
-  const auto& served = filter.table.served;
-  if (safe && !force && filter.table.primary_here && std::ranges::find(served, true) != served.end()) {
+  if (safe && !force && shutdown_is_unsafe(filter.table)) {
     filter.replacement.refuse(call, refused);
   } else if (!call.client.in_transaction && shutdown_hands_over(words)) {
     filter.replacement.order(call, Order::act, call.command.checks);
