@@ -87,7 +87,8 @@ void Host::move_slots(Instant now) {
   for (const auto& answer : keys_.exports.step(ctx_))
     core_.on_exported(now, answer.transfer, answer.keys, answer.over, answer.error);
   if (keys_.imports.working()) {
-    for (auto& answer : keys_.imports.step(ctx_, now, keys_.counts())) imported_.push_back(std::move(answer));
+    for (auto& answer : keys_.imports.step(ctx_, now, keys_.counts(), engine_.followers.any_on_valkey_8()))
+      imported_.push_back(std::move(answer));
     wrote_before_sleep_ = true;
   }
   pump();

@@ -352,5 +352,26 @@ def test_valkey_cli_moves_whole_slots():
         wait_until(lambda: slots[0] in target.nodes()[target.id()].slots(), "the target has the slot", 30)
 
 
+@pytest.mark.module_only("natively, keys move as commands")
+@pytest.mark.versions("9", reason="it needs a primary that is newer than its replica")
+def test_keys_do_not_move_to_a_shard_whose_replica_cannot_load_them():
+    with Cluster(4) as cluster:
+        source, replica, _, target = cluster
+        replica.version = "8.0"  # It starts as the primary, because it cannot load a full sync from 9.0.
+        two_shards(cluster.start())
+        target.call("CLUSTER", "FAILOVER")
+        wait_until(lambda: target.role() == "master", "the newer server takes over")
+        cluster.wait_ok()
+        source.call("HSET", tag_of(0), "field", "value")
+        refused = wait_ended(source, migrate(source, target, (0, 0)), "failed")
+        check("upgrade it first" in refused["message"], f"the reason is given: {refused}")
+        replica.kill()
+        replica.version = target.version
+        replica.start()
+        cluster.wait_ok()
+        wait_ended(source, migrate(source, target, (0, 0)))
+        wait_until(lambda: keys_in(replica, 0) == 1, "the upgraded replica has the key")
+
+
 if __name__ == "__main__":
     main()

@@ -23,6 +23,15 @@ std::string module_type_in(std::string_view payload) {
   return type;
 }
 
+// A DUMP payload ends with its RDB version, in two little-endian bytes, and a checksum of eight.
+bool needs_valkey_9(const core::MovedKey& key) {
+  constexpr std::size_t footer_bytes = 10;
+  constexpr std::uint8_t version_of_valkey_8 = 11;
+  if (!key.payload || is_plain_string(key) || is_piece(*key.payload) || key.payload->size() < footer_bytes)
+    return false;
+  return static_cast<std::uint8_t>((*key.payload)[key.payload->size() - footer_bytes]) > version_of_valkey_8;
+}
+
 }  // namespace
 
 void SlotImport::clear() {
@@ -30,7 +39,8 @@ void SlotImport::clear() {
   scan_.stop();
 }
 
-std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const core::SlotKeyCounts& counts) {
+std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const core::SlotKeyCounts& counts,
+                                                 bool replica_on_valkey_8) {
   std::vector<Answer> answers;
   if (waiting_.empty() || api_.writes_are_paused()) return answers;
   Answer answer;
@@ -41,6 +51,9 @@ std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const co
     const auto& keys = std::get<core::ImportKeys>(waiting_.front());
     answer.transfer = keys.transfer;
     if (eviction_.goes_first(ctx, now, answer.error)) return answers;
+    // Such a replica would skip the key and still acknowledge the offset, so a failover would lose it.
+    if (replica_on_valkey_8 && std::ranges::any_of(keys.keys, needs_valkey_9))
+      answer.error = "a replica runs Valkey 8, which cannot load keys from Valkey 9: upgrade it first";
     if (answer.error.empty()) answer.error = write(ctx, keys.keys);
   }
   answers.push_back(std::move(answer));

@@ -31,7 +31,8 @@ class SlotImport {
   void import(core::ImportKeys action) { waiting_.emplace_back(std::move(action)); }
   void clear();  // no primary any more: nothing of it is wanted
   bool working() const { return !waiting_.empty(); }
-  std::vector<Answer> step(Ctx* ctx, Instant now, const core::SlotKeyCounts& counts);
+  std::vector<Answer> step(Ctx* ctx, Instant now, const core::SlotKeyCounts& counts,
+                           bool replica_on_valkey_8);
 
  private:
   static constexpr int keys_per_step = 1'000;

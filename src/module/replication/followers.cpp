@@ -21,6 +21,7 @@ bool Followers::says(std::uint64_t client, std::string_view what, std::string_vi
   if (follower.host.empty()) follower.host = info.address;
   if (is("listening-port")) follower.port = leading_number<std::uint16_t>(value);
   if (is("ip-address")) follower.host = value;
+  if (is("version") && value.starts_with("8.")) on_valkey_8_.insert(client);
   if (is("psync")) follower.link = std::string(info.address) + ":" + std::to_string(info.port);
   return false;
 }
