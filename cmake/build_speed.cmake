@@ -2,9 +2,10 @@
 
 option(VSWIM_FASTER "Use precompiled headers and unity groups; a missing #include may then go unnoticed" ON)
 option(VSWIM_GROUPS "With VSWIM_FASTER, compile several files as one; needs Python" ON)
+option(VSWIM_CCACHE "Use ccache if it is installed" OFF)
 
 find_program(CCACHE ccache)
-if(CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
+if(VSWIM_CCACHE AND CCACHE)
   set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
   # Without this setting, ccache stores nothing that uses a precompiled header.
   set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})

@@ -28,7 +28,7 @@ target_link_options(valkey_swim_next PRIVATE -Wl,-z,nodelete)
 target_sources(valkey_swim_next PRIVATE $<TARGET_OBJECTS:vswim_next_minor>)
 
 # A stock server can load a module that has a sanitizer only if the sanitizer's library is preloaded.
-set(environment "VSWIM_MODULE=$<TARGET_FILE:valkey_swim>")
+set(environment "VSWIM_MODULE=${PROJECT_BINARY_DIR}/libvalkey_swim.so")
 set(server all)
 if(VSWIM_SANITIZE)
   set(server 8.0) # It alone runs on the libraries that the sanitizers were built for.
@@ -40,7 +40,7 @@ if(VSWIM_SANITIZE)
   endif()
   execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${sanitizer} OUTPUT_VARIABLE sanitizer
                   OUTPUT_STRIP_TRAILING_WHITESPACE)
-  list(APPEND environment "VSWIM_PRELOAD=${sanitizer} $<TARGET_FILE:jemalloc_shim>" VSWIM_LIMIT_FACTOR=3)
+  list(APPEND environment "VSWIM_PRELOAD=${sanitizer} ${PROJECT_BINARY_DIR}/libjemalloc_shim.so" VSWIM_LIMIT_FACTOR=3)
 endif()
 
 vswim_test(previous_release "" nice -n 10 ${PROJECT_SOURCE_DIR}/tools/build-previous)

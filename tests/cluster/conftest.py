@@ -7,25 +7,28 @@ import sys
 
 import pytest
 
-from expect import NATIVE, PRELOAD, ROOT, VERSION
+from expect import NATIVE, PRELOAD, ROOT, SERVERS, VERSION
 from harness import check_sanitizers, end_servers, server_logs
 from network import enter_hub
 from rounds import SEED
-from tiers import OPTIONAL_SERVER, PRESENT, TIERS, applies, tiers_of
+from tiers import ALL_SERVERS, OPTIONAL_SERVER, PRESENT, applies, tiers_of
 
 sys.path.append(str(ROOT / "build/python"))
+
+TIER = os.environ.get("VSWIM_TIER", "release")  # tools/test sets it.
 
 
 def pytest_addoption(parser):
     group = parser.getgroup("valkey-swim")
-    group.addoption("--tier", choices=TIERS, default=os.environ.get("VSWIM_TIER", "release"), help="run only this tier's tests")
     group.addoption("--match", action="append", default=[], metavar="REGEX", help="run the tests whose names match")
     # Benchmarks share these options with the scripts, which therefore read the values themselves.
     for name in ("seed", "rounds", "minutes", "writers", "events", "slots"):
         group.addoption(f"--{name}", type=int, help="see the comment at the top of the script")
 
 
-def pytest_sessionstart():
+def pytest_configure():
+    if VERSION not in ALL_SERVERS and not (SERVERS / VERSION).exists():
+        raise pytest.UsageError(f"VSWIM_SERVER_VERSION is {VERSION}, but the versions are {', '.join(ALL_SERVERS)}")
     # The harness's own handlers raise SystemExit, after which pytest would continue with the next test.
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
@@ -43,7 +46,7 @@ def pytest_collection_modifyitems(config, items):
 
     def wanted(test):
         named = not patterns or any(re.search(pattern, test.name) for pattern in patterns)
-        return named and config.getoption("tier") in tiers_of(test, VERSION)
+        return named and TIER in tiers_of(test, VERSION)
 
     config.hook.pytest_deselected(items=[test for test in items if not wanted(test)])
     items[:] = filter(wanted, items)

@@ -17,6 +17,9 @@ KEEP = os.environ.get("VSWIM_KEEP", "") not in ("", "0")
 PRELOAD = os.environ.get("VSWIM_PRELOAD", "")
 LIMIT_FACTOR = float(os.environ.get("VSWIM_LIMIT_FACTOR", "1"))
 
+for variable in ("REDISCLI_AUTH", "VALKEYCLI_AUTH"):  # They hold the password of the user's own server.
+    os.environ.pop(variable, None)
+
 HOST = "127.0.0.1"
 started_at = time.monotonic()
 

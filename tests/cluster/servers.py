@@ -3,11 +3,12 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 
 from expect import HOST, LIMIT_FACTOR, MODULE, NATIVE, PRELOAD, ROOT, SERVERS, VERSION, Skipped, check, wait_until
-from processes import BUS_OFFSET, running, spawn, take_port
+from processes import BUS_OFFSET, new_folder, running, spawn, take_port
 from resp import Client, RespError
 
 SANITIZER_OPTIONS = {
@@ -99,7 +100,8 @@ class Server:
             for one in value if isinstance(value, list) else [value]:
                 lines.append(f"{key} {one}")
         path = self.folder / "server.conf"
-        path.write_text("\n".join(lines) + "\n")
+        built = rf"^loadmodule ({re.escape(str(ROOT))}\S+)"  # The path of the repository may contain spaces.
+        path.write_text("".join(re.sub(built, r'loadmodule "\1"', line) + "\n" for line in lines))
         return str(path)
 
     def start(self, wait=True, limit_s=30):
@@ -108,7 +110,8 @@ class Server:
         if not self.native and not self.module.exists():
             raise AssertionError(f"{self.module} is not built")
         environment = dict(self.environment)
-        if preloads := [*PRELOAD.split(), *self.preloads]:
+        # LD_PRELOAD cannot name a path with spaces, so it gets copies.
+        if preloads := [*PRELOAD.split(), *(shutil.copy(library, new_folder()) for library in self.preloads)]:
             environment["LD_PRELOAD"] = " ".join(map(str, preloads))
         if PRELOAD:
             environment |= SANITIZER_OPTIONS

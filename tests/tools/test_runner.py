@@ -69,7 +69,8 @@ def test_a_misspelt_test_name_fails():
     ("--quick --asan --no-setup", "unit simulator house asan", None),
     ("--ci", "unit simulator house servers lint model seeds mutations asan tsan", "ci"),
     ("--release fuzz compat", "compat fuzz", "release"),
-    ("-L model -j4", "unit simulator house servers lint model seeds", "ci"),
+    ("-L model -j4", "unit simulator house servers lint model seeds mutations", "ci"),
+    ("-N house --tests-regex=format -E unit", "house", "release"),
 ])
 def test_arguments_select_parts(arguments, parts, setup):
     request = parse(arguments.split())

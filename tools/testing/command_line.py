@@ -2,10 +2,12 @@
 
 Without arguments, it runs the default tier. Name parts to run only those. Other options go to ctest: -R REGEX selects test
 programs and scripts by name from all tiers, -L LABEL selects them by label from the CI tier, and -N lists them.
+Tests under a sanitizer are selected only if the tier or an option includes that part.
 """
 import argparse
 import dataclasses
-import itertools
+import json
+import pathlib
 import re
 import shutil
 import subprocess
@@ -13,6 +15,7 @@ import subprocess
 from parts import PARTS, TIERS, Part
 
 ADDED_BY_OPTION = ("asan", "tsan", "tidy", "fuzz")
+RERUN = pathlib.Path("build/rerun.json")  # the arguments that select what failed in the last run
 BY_NAME, BY_LABEL = {"-R", "--tests-regex"}, {"-L", "--label-regex"}
 
 
@@ -42,13 +45,22 @@ def parts_of(tier: str) -> list[Part]:
     return [part for part in PARTS if part.tier in TIERS[:TIERS.index(tier) + 1]]
 
 
-def unknown_to_ctest(options: list[str]) -> list[str]:
-    """ctest itself ignores the options that it does not know."""
-    if not options or not shutil.which("ctest"):
-        return []
-    usage = subprocess.run(["ctest", "--help"], capture_output=True, text=True).stdout
-    known = re.findall(r"(?<=[ ,])--?[A-Za-z][\w-]*", usage)
-    return [option for option in options if option.startswith("-") and re.sub(r"=.*|\d+$", "", option) not in known]
+def separate(words: list[str]) -> tuple[list[str], list[str]]:
+    """Returns the options of ctest with their values, and all other words. ctest itself ignores what it does not know."""
+    usage = subprocess.run(["ctest", "--help"], capture_output=True, text=True).stdout if shutil.which("ctest") else ""
+    takes_value = dict(re.findall(r"(?:^  |, ?)(--?[A-Za-z][\w-]*)( [^ =])?", usage, re.M))
+    options: list[str] = []
+    others = []
+    remaining = iter(words)
+    for word in remaining:
+        name, _, value = re.sub(r"^-j(?=\d)", "-j=", word).partition("=")
+        if takes_value.get(name):
+            options += [name, value or next(remaining, "")]
+        elif name in takes_value or (not usage and (options or word.startswith("-"))):  # ctest may not be installed yet.
+            options.append(word)
+        else:
+            others.append(word)
+    return options, others
 
 
 def make_parser() -> argparse.ArgumentParser:
@@ -63,24 +75,25 @@ def make_parser() -> argparse.ArgumentParser:
     for name in ADDED_BY_OPTION:
         parser.add_argument(f"--{name}", dest="added", action="append_const", const=name, default=[], help=f"add the part {name}")
     parser.add_argument("--no-setup", action="store_true", help="do not look for missing packages and servers")
+    parser.add_argument("--rerun-failed", action="store_true", help="run the programs and scripts that failed last time")
     return parser
 
 
 def parse(arguments: list[str], in_ci: bool = False) -> Request:
     parser = make_parser()
     options, rest = parser.parse_known_args(arguments)
-    names = list(itertools.takewhile(lambda word: not word.startswith("-"), rest))
-    ctest_options = rest[len(names):]
-    if unknown := [name for name in names if all(part.name != name for part in PARTS)]:
-        parser.error(f"unknown part '{unknown[0]}'; the parts are: {', '.join(part.name for part in PARTS)}")
-    if unknown := unknown_to_ctest(ctest_options):
-        parser.error(f"unknown option {unknown[0]}")
+    if options.rerun_failed:
+        if not RERUN.exists():
+            parser.error("no test failed in the last run")
+        rest += json.loads(RERUN.read_text())
+    ctest_options, names = separate(rest)
+    for name in set(names) - {part.name for part in PARTS}:
+        parser.error(f"unknown option or part '{name}'; the parts are: {', '.join(part.name for part in PARTS)}")
 
     tier = "release" if options.release else "ci" if options.ci or in_ci else "default"
     if not names:
         names = [part.name for part in parts_of(tier)]
-        if reach(tier, ctest_options) != tier:
-            names += [part.name for part in parts_of("ci") if part.preset == "release"]
+        names += [part.name for part in parts_of(reach(tier, ctest_options)) if part.preset in ("release", "mutation")]
     parts = [part for part in PARTS if part.name in names + options.added]
     if options.quick:
         parts = [part for part in parts if not part.servers and part.name != "mutations"]

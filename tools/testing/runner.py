@@ -1,8 +1,11 @@
 """Sets up, builds and runs the parts that the command line of tools/test selects."""
 import concurrent.futures
 import fcntl
+import functools
+import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import subprocess
@@ -11,7 +14,7 @@ import time
 import typing
 
 import outcomes
-from command_line import Request, parse
+from command_line import RERUN, Request, parse
 from outcomes import Outcome
 from parts import Part
 
@@ -25,16 +28,38 @@ def announce(text: str) -> None:
     print(f"\n== [{minutes}:{seconds:02}] {text}")
 
 
+@functools.cache
+def configure(preset: str) -> bool:
+    done = subprocess.run(["cmake", "--preset", preset, "-DVSWIM_TESTS=ON"], capture_output=True, text=True)
+    if done.returncode:
+        print(done.stdout + done.stderr)
+    return done.returncode == 0
+
+
 def build(preset: str, targets: typing.Sequence[str], background: bool = False) -> bool:
     """A build in the background has the lowest priority and is silent. Its errors appear when the part builds again."""
     nice = ["nice", "-n", "19"] if background else []
-    configured = subprocess.run([*nice, "cmake", "--preset", preset, "-DVSWIM_TESTS=ON"], capture_output=True, text=True)
-    if configured.returncode and not background:
-        print(configured.stdout + configured.stderr)
-    if configured.returncode or not targets:
-        return configured.returncode == 0
     command = [*nice, "cmake", "--build", str(BUILD / preset), "--target", *targets, "--", "-k", "20"]
-    return subprocess.run(command, capture_output=background).returncode == 0
+    return configure(preset) and (not targets or subprocess.run(command, capture_output=background).returncode == 0)
+
+
+def ctest(part: Part, request: Request) -> list[str]:
+    jobs = min(2 * PROCESSORS, 8) if part.servers and part.preset == "release" else PROCESSORS
+    command = ["ctest", "--test-dir", str(BUILD / part.preset), f"-j{jobs}", "--output-on-failure", "--no-label-summary"]
+    tier = ["-L", f"^{request.server_tier(part)}_tier$"] if part.servers else []
+    return [*command, "-L", f"^({part.labels})$", *tier, *request.ctest_options]
+
+
+def selected_parts(request: Request) -> list[Part]:
+    """Leaves out the parts in which the options of ctest select nothing, so that they are not built."""
+    if not request.ctest_options:
+        return request.parts
+    listed = {preset for preset in {part.preset for part in request.parts} if build(preset, ["server_test_entries"])}
+
+    def is_empty(part: Part) -> bool:
+        return b"Total Tests: 0" in subprocess.run([*ctest(part, request), "-N"], capture_output=True).stdout
+
+    return [part for part in request.parts if part.preset not in listed or not is_empty(part)]
 
 
 def run_tests(part: Part, request: Request) -> list[Outcome]:
@@ -42,13 +67,8 @@ def run_tests(part: Part, request: Request) -> list[Outcome]:
     shutil.rmtree(results, ignore_errors=True)
     results.mkdir()
     report = results / "ctest.xml"
-    jobs = min(2 * PROCESSORS, 8) if part.servers and part.preset == "release" else PROCESSORS
-    command = ["ctest", "--test-dir", str(results.parent), f"-j{jobs}", "--output-on-failure", "--no-label-summary"]
-    command += ["--output-junit", str(report), "-L", f"^({part.labels})$", *request.ctest_options]
-    tier = request.server_tier(part)
-    if part.servers:
-        command += ["-L", f"^{tier}_tier$"]
-    status = subprocess.run(command, env=os.environ | {"VSWIM_TIER": tier}).returncode
+    environment = os.environ | {"VSWIM_TIER": request.server_tier(part)}
+    status = subprocess.run([*ctest(part, request), "--output-junit", str(report)], env=environment).returncode
     found = outcomes.of_ctest(report) if report.exists() else []
     if status and all(outcome.status != "failed" for outcome in found):
         found.append(Outcome("ctest", "failed", f"exit status {status}"))
@@ -58,9 +78,10 @@ def run_tests(part: Part, request: Request) -> list[Outcome]:
 
 
 def run_parts(request: Request) -> typing.Iterator[Outcome]:
+    parts = selected_parts(request)
     ahead: list[concurrent.futures.Future[bool]] = []
     with concurrent.futures.ThreadPoolExecutor(max_workers=1) as background:
-        for index, part in enumerate(request.parts):
+        for index, part in enumerate(parts):
             announce(f"{part.name}: {part.description}")
             if part.preset != "release":
                 concurrent.futures.wait(ahead)
@@ -70,11 +91,19 @@ def run_parts(request: Request) -> typing.Iterator[Outcome]:
                     return
                 continue
             if part.servers and not ahead:  # The servers leave time on the processors for the builds of the later parts.
-                later = [other for other in request.parts[index:] if other.preset not in ("release", part.preset)]
+                later = [other for other in parts[index:] if other.preset not in ("release", part.preset)]
                 ahead = [background.submit(build, other.preset, other.targets, background=True) for other in later]
             found = run_tests(part, request)
             announce(f"{part.name} has finished ({outcomes.counts(found)})")
             yield from (outcome._replace(name=f"{part.name}: {outcome.name}") for outcome in found)
+
+
+def remember_failures(found: list[Outcome]) -> None:
+    """The record that ctest keeps would cover only the last part."""
+    RERUN.unlink(missing_ok=True)
+    if failed := {tuple(re.split(": |::", outcome.name)[:2]) for outcome in found if outcome.status == "failed"}:
+        parts, entries = zip(*failed)
+        RERUN.write_text(json.dumps([*parts, "-R", f"^({'|'.join(entries)})$"]))
 
 
 def run(request: Request) -> list[Outcome]:
@@ -90,9 +119,14 @@ def run(request: Request) -> list[Outcome]:
             announce("waiting for another tools/test that runs in this folder")
             fcntl.flock(lock, fcntl.LOCK_EX)
         found = list(run_parts(request))
-    if not found and not request.only_lists():
+    if request.only_lists():
+        return found
+    if not found:
         return [Outcome(" ".join(request.ctest_options), "failed", "no test matches")]
-    return found if request.tier == "default" else outcomes.reject_undeclared_skips(found)
+    if request.tier != "default":
+        found = outcomes.reject_undeclared_skips(found)
+    remember_failures(found)
+    return found
 
 
 def main() -> int:
