@@ -1,8 +1,10 @@
 """Builds and runs the tests. The last line counts test cases: "N passed, N failed, N skipped".
 
-Without arguments, it runs the default tier. Name parts to run only those. Other options go to ctest: -R REGEX selects test
-programs and scripts by name from all tiers, -L LABEL selects them by label from the CI tier, and -N lists them.
-Tests under a sanitizer are selected only if the tier or an option includes that part.
+Without arguments, it runs the default tier. Name parts to run only those. Other options go to ctest, for example:
+  -R REGEX   runs the test programs and scripts whose names match, whatever their tier
+  -L LABEL   runs the tests of the CI tier that have this label, such as model or server_8.0
+  -N         lists the tests instead of running them
+-R and -L do not add runs under a sanitizer; use --asan or --tsan for those.
 """
 import argparse
 import dataclasses
@@ -64,16 +66,16 @@ def separate(words: list[str]) -> tuple[list[str], list[str]]:
 
 
 def make_parser() -> argparse.ArgumentParser:
-    table = "\n".join(f"  {part.name:14}{part.tier or '':9}{part.description}" for part in PARTS)
+    table = "\n".join(f"  {part.name:14}{part.tier or 'none':9}{part.description}" for part in PARTS)
     parser = argparse.ArgumentParser(
         "tools/test", "tools/test [options] [PART...] [options of ctest]", __doc__, f"parts, and their lowest tier:\n{table}",
         formatter_class=argparse.RawDescriptionHelpFormatter, allow_abbrev=False,
     )
-    parser.add_argument("--ci", action="store_true", help="run the CI tier, where undeclared skips fail; CI=true does the same")
+    parser.add_argument("--ci", action="store_true", help="run the CI tier; CI=true does the same")
     parser.add_argument("--release", action="store_true", help="run the release tier, which takes hours")
     parser.add_argument("--quick", action="store_true", help="leave out the server tests and the mutations")
     for name in ADDED_BY_OPTION:
-        parser.add_argument(f"--{name}", dest="added", action="append_const", const=name, default=[], help=f"add the part {name}")
+        parser.add_argument(f"--{name}", dest="added", action="append_const", const=name, default=[], help=f"also run part {name}")
     parser.add_argument("--no-setup", action="store_true", help="do not look for missing packages and servers")
     parser.add_argument("--rerun-failed", action="store_true", help="run the programs and scripts that failed last time")
     return parser
@@ -97,5 +99,7 @@ def parse(arguments: list[str], in_ci: bool = False) -> Request:
     parts = [part for part in PARTS if part.name in names + options.added]
     if options.quick:
         parts = [part for part in parts if not part.servers and part.name != "mutations"]
+    if not parts:
+        parser.error("--quick leaves out all the parts that were named")
     needed = max([reach(tier, ctest_options), *(part.tier or "ci" for part in parts)], key=TIERS.index)
     return Request(tier, parts, ctest_options, None if options.no_setup else needed.replace("default", "test"))

@@ -23,7 +23,7 @@ PARTS = (
     Part("lint", "ci", "clang-tidy, flake8 and mypy on new code; alert rules; benchmarks compile", "lint", ("all",)),
     Part("model", "ci", "the Promela models", "model"),
     Part("seeds", "ci", "more fixed seeds, in four kinds of simulated cluster", "seeds", ("simulate",)),
-    Part("mutations", "ci", "a test fails for each safety rule that is switched off", "mutations", ("label_mutations",),
+    Part("mutations", "ci", "checks that the tests notice a missing safety rule", "mutations", ("label_mutations",),
          "mutation"),
     Part("asan", "ci", "unit tests, scenarios and a failover under ASan and UBSan", "unit|scenarios|failover",
          ("label_unit", "label_scenarios", "label_failover"), "asan"),
