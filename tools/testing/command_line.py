@@ -75,7 +75,7 @@ def make_parser() -> argparse.ArgumentParser:
     parser.add_argument("--release", action="store_true", help="run the release tier, which takes hours")
     parser.add_argument("--quick", action="store_true", help="leave out the server tests and the mutations")
     for name in ADDED_BY_OPTION:
-        parser.add_argument(f"--{name}", dest="added", action="append_const", const=name, default=[], help=f"also run part {name}")
+        parser.add_argument(f"--{name}", dest="added", action="append_const", const=name, default=[], help=f"run {name} as well")
     parser.add_argument("--no-setup", action="store_true", help="do not look for missing packages and servers")
     parser.add_argument("--rerun-failed", action="store_true", help="run the programs and scripts that failed last time")
     return parser
