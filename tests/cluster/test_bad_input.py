@@ -121,6 +121,8 @@ def test_damaged_state_files():
         refuses(victim, state.name)
         if state.is_dir():
             state.rmdir()
+        else:
+            state.unlink()
         state.write_bytes(whole)
         state.chmod(0o644)
         victim.start()
