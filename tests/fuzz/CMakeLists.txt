@@ -39,6 +39,7 @@ foreach(target IN LISTS targets)
   endif()
   add_dependencies(label_unit replay_${target})
   vswim_test(fuzz.${target} "unit;fuzz" $<TARGET_FILE:replay_${target}> ${corpus} ${count})
+  set_tests_properties(fuzz.${target} PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}) # It saves each input there.
 endforeach()
 
 if(NOT VSWIM_FUZZ)
