@@ -22,7 +22,11 @@ struct Account {
 
 SlotSet take_first(SlotSet& from, std::size_t count) {
   SlotSet taken;
-  for (std::size_t slot = 0; slot < slot_count && taken.count() < count; ++slot) taken[slot] = from[slot];
+  for (std::size_t slot = 0; slot < slot_count && count > 0; ++slot) {
+    if (!from[slot]) continue;
+    taken.set(slot);
+    --count;
+  }
   from &= ~taken;
   return taken;
 }
@@ -32,14 +36,16 @@ SlotSet take_first(SlotSet& from, std::size_t count) {
 std::vector<SlotMove> plan_slot_moves(const std::vector<ShardSlots>& sharers,
                                       const std::vector<ShardSlots>& leavers) {
   if (sharers.empty()) return {};
+  SlotSet leaving;
+  for (const auto& shard : leavers) leaving |= shard.slots;
   std::vector<Account> accounts;
   for (const auto& shard : sharers) {
     const bool one_more = accounts.size() < slot_count % sharers.size();
-    accounts.push_back({shard, slot_count / sharers.size() + (one_more ? 1 : 0)});
+    // Gossip may still list a slot at its former owner when a leaver has just received it.
+    accounts.push_back(
+        {{shard.shard, shard.slots & ~leaving}, slot_count / sharers.size() + (one_more ? 1 : 0)});
   }
-  const bool slots_are_left =
-      std::ranges::any_of(leavers, [](const auto& shard) { return shard.slots.any(); });
-  if (!slots_are_left && std::ranges::none_of(accounts, &Account::is_off)) return {};
+  if (leaving.none() && std::ranges::none_of(accounts, &Account::is_off)) return {};
   for (const auto& shard : leavers) accounts.push_back({shard});
   // By id on both sides: who plans when some slots have moved already comes to the rest of the same moves.
   std::ranges::sort(accounts, {}, [](const Account& account) { return account.shard.shard; });

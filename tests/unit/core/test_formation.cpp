@@ -215,6 +215,17 @@ TEST_CASE("a shard that leaves gives everything away, evenly") {
   CHECK(plan_slot_moves({}, {{*leaver.begin(), left}}).empty());
 }
 
+TEST_CASE("a leaver makes one move for each shard, even if gossip still lists its slots elsewhere") {
+  auto shares = dealt(4);
+  const std::set leaver{id_of<ShardId>(2)};
+  auto gossip = shares;
+  gossip[id_of<ShardId>(0)] |= shares[*leaver.begin()] & (shares[id_of<ShardId>(1)] << 1'000);
+  const auto moves = plan_slot_moves(listed(gossip, leaver), {{*leaver.begin(), shares[*leaver.begin()]}});
+  CHECK(moves.size() == 3);
+  for (const auto& move : moves) carry_out(shares, move);
+  CHECK(spread(shares, leaver) <= 1);
+}
+
 TEST_CASE("a server has the place of a lost one when it came later and nobody else announces that name") {
   const SlotKeyCounts counts;
   const auto at = [](int s) { return Instant{} + seconds(s); };
