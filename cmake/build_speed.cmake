@@ -6,9 +6,11 @@ option(VSWIM_CCACHE "Use ccache if it is installed" OFF)
 
 find_program(CCACHE ccache)
 if(VSWIM_CCACHE AND CCACHE)
-  set(CMAKE_C_COMPILER_LAUNCHER ${CCACHE})
-  # Without this setting, ccache stores nothing that uses a precompiled header.
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env CCACHE_SLOPPINESS=pch_defines,time_macros ${CCACHE})
+  # Without this sloppiness, ccache stores nothing that uses a precompiled header. Relative paths let all checkouts share results.
+  set(launcher env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} ${CCACHE})
+  set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
+  add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
   if(VSWIM_FASTER)
     add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:-fpch-preprocess>)
   endif()

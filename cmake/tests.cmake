@@ -32,7 +32,9 @@ endfunction()
 add_library(vswim_catch INTERFACE)
 target_link_libraries(vswim_catch INTERFACE Catch2::Catch2WithMain)
 target_compile_options(vswim_catch INTERFACE -Og)
-target_compile_definitions(vswim_catch INTERFACE VSWIM_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
+# Only this file gets the path, because it would keep other checkouts from sharing the compiler cache.
+set_property(SOURCE ${PROJECT_SOURCE_DIR}/tests/unit/module/test_arguments.cpp
+             PROPERTY COMPILE_DEFINITIONS VSWIM_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 vswim_precompiled(vswim_catch_headers <catch2/catch_test_macros.hpp>)
 target_link_libraries(vswim_catch_headers PRIVATE vswim_catch)
 
