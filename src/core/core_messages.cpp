@@ -129,6 +129,25 @@ std::optional<CoreMessage> decode_dealing(std::string_view kind, const ShardId& 
   return std::nullopt;
 }
 
+std::optional<CoreMessage> decode_restart_notice(const ShardId& shard, const Fields& f) {
+  if (f.size() != 2 && f.size() != 5) return std::nullopt;
+  const auto loaded = parse_number(f[0], number_max);
+  const auto keys = parse_number(f[1], number_max);
+  if (!loaded || !keys) return std::nullopt;
+  if (f.size() == 2) return RestartNotice{shard, *loaded, *keys};
+  const auto term = parse_number(f[3], number_max);
+  const auto offset = parse_number(f[4], number_max);
+  if (f[2].empty() || !plain_name(f[2], history_bytes_max) || !term || !offset || *offset == 0)
+    return std::nullopt;
+  return RestartNotice{shard, *loaded, *keys, {f[2] == "-" ? "" : std::string(f[2]), *term, *offset}};
+}
+
+std::string version_fields(const DataVersion& version) {
+  if (!version.known()) return "";
+  return " " + (version.history.empty() ? "-" : version.history) + " " + std::to_string(version.term) + " " +
+         std::to_string(version.offset);
+}
+
 std::optional<CoreMessage> decode_numbers(std::string_view kind, const ShardId& shard, const Fields& f) {
   if (kind == "offset?" && f.empty()) return OffsetQuestion{shard};
   if (kind == "offset" && f.size() == 3) {
@@ -143,11 +162,7 @@ std::optional<CoreMessage> decode_numbers(std::string_view kind, const ShardId& 
     if (kind == "move?") return MoveQuestion{shard, *number};
     return MoveConsent{shard, *number};
   }
-  if (kind == "restart?" && f.size() == 2) {
-    const auto loaded = parse_number(f[0], number_max);
-    const auto keys = parse_number(f[1], number_max);
-    if (loaded && keys) return RestartNotice{shard, *loaded, *keys};
-  }
+  if (kind == "restart?") return decode_restart_notice(shard, f);
   if (kind == "restart" && f.size() == 4) {
     const auto stands = parse_flag(f[0]);
     const auto offset = parse_number(f[1], number_max);
@@ -178,7 +193,8 @@ std::string encode(const CoreMessage& message) {
                         number(m.offset) + (m.may_stand ? " 1" : " 0") + (m.synced ? " 1" : " 0"));
           },
           [&](const RestartNotice& m) {
-            return line("restart?", m.shard, number(m.loaded_offset) + " " + number(m.keys));
+            return line("restart?", m.shard,
+                        number(m.loaded_offset) + " " + number(m.keys) + version_fields(m.version));
           },
           [&](const RestartAnswer& m) {
             return line("restart", m.shard,

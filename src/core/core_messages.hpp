@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/ids.hpp"
+#include "core/data_version.hpp"
 #include "core/metadata.hpp"
 #include "core/slots/moving_keys.hpp"
 
@@ -29,6 +30,8 @@ struct RestartNotice {  // the logged primary came back and asks its replicas be
   ShardId shard;
   std::uint64_t loaded_offset = 0;
   std::uint64_t keys = 0;
+  DataVersion
+      version{};  // An older release rejects a notice with a known version: see NodeInfo::compares_versions.
 };
 struct RestartAnswer {
   ShardId shard;

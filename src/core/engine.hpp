@@ -13,6 +13,7 @@
 #include "base/address.hpp"
 #include "base/ids.hpp"
 #include "core/commands/reply.hpp"
+#include "core/data_version.hpp"
 #include "core/slots/slots.hpp"
 
 namespace vswim::core {
@@ -105,13 +106,10 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
       false;  // replica: has completed a sync of the followed primary's history, or was primary
   std::uint64_t down_since_ms = 0;  // replica: how long the link has been down
   std::uint64_t keys = 0;           // keys in the data set
-  // What this process loaded when it started: up to where, of a history that KnowHistory told (0: nothing, or
-  // nobody knows how old it is), and whose data it is, if that is known.
-  std::uint64_t loaded_offset = 0;
+  // What this process loaded when it started, and whose data that is, as far as KnowHistory has told. The server does not take up
+  // the offset of an append-only file: `offset` starts again, and so does that of the shard if this node becomes its primary.
+  DataVersion loaded;
   std::optional<ShardId> loaded_of;
-  // Of an append-only file, else 0: as KnowHistory told. The server takes up neither the history of such a file nor its
-  // offset: `offset` begins anew, and so does that of the shard when this node becomes its primary.
-  std::uint64_t loaded_reign = 0;
   std::uint32_t replicas = 0;  // primary: connected replicas that have its data and get what is new
   std::string link;            // replica, while it is up: this node's end of it, "ip:port"
   std::string

@@ -25,7 +25,7 @@ constexpr Mark marks[] = {
     {"tells", "link", &NodeInfo::tells_link},        {"names", "keys", &NodeInfo::names_keys},
     {"takes", "strings", &NodeInfo::takes_strings},  {"hears", "tcp", &NodeInfo::deaf},
     {"knows", "wishes", &NodeInfo::takes_wishes},    {"slots", "no", &NodeInfo::slotless},
-    {"arbiter", "yes", &NodeInfo::arbiter}};
+    {"arbiter", "yes", &NodeInfo::arbiter},          {"compares", "versions", &NodeInfo::compares_versions}};
 
 std::optional<std::uint16_t> parse_port(std::string_view text) {
   const auto number = parse_number(text, 65'535);

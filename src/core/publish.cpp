@@ -62,6 +62,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   info.slotless = m.table.slotless;
   info.brings_keys = brings_keys(m);
   info.loaded_reign = standing_reign(m);
+  info.compares_versions = true;
   info.deaf = status::is_deaf(m);
   desired[key_text(NodeInfoKey{self})] = node_info_text(info);
   if (!m.primary_here) return desired;

@@ -27,8 +27,8 @@ Engine::Engine(std::optional<EngineImage> loaded, WorldTime now, Rng rng) : rng_
   offset_ = loaded->offset;
   loaded_of_ = loaded->of;
   if (loaded_of_) {
-    loaded_offset_ = offset_;
-    known_ = {history_, *loaded_of_};
+    loaded_ = {history_, loaded->term, offset_};
+    known_ = {history_, *loaded_of_, loaded->term};
   }
   replace_data(std::move(loaded->data));
   loading_until_ = now + milliseconds(static_cast<std::int64_t>(rng_.below(300)));
@@ -65,7 +65,7 @@ void Engine::apply(WorldTime now, const core::EngineAction& action) {
                  [&](const core::ImportKeys& keys) { import(keys); },
                  [](const core::AdoptSlots&) {},
                  [&](const core::KnowHistory& known) {
-                   known_ = known;
+                   if (known.history != known_.history || known.shard != known_.shard) known_ = known;
                    newer_ = true;
                  },
                  [&](const core::FeedReplicas&) {
@@ -77,7 +77,8 @@ void Engine::apply(WorldTime now, const core::EngineAction& action) {
 
 EngineImage Engine::image() const {
   const bool known = known_.history == history_;
-  return {history_, offset_, known ? std::optional(known_.shard) : std::nullopt, data_};
+  return {history_, offset_, known ? std::optional(known_.shard) : std::nullopt, data_,
+          known ? known_.reign : 0};
 }
 
 void Engine::drop(const std::vector<core::Slot>& slots) {
@@ -289,7 +290,7 @@ void Engine::on_message(WorldTime now, NodeIndex from, const EngineMessage& mess
                    if (role_ != EngineRole::replica || full.session != session_) return;
                    transfer_ = full;
                    synced_ = false;
-                   loaded_offset_ = 0;
+                   loaded_ = {};
                    transfer_done_ =
                        now + milliseconds(static_cast<std::int64_t>(rng_.below(transfer_ms_max)));
                  },
@@ -349,7 +350,7 @@ core::EngineReport Engine::report(WorldTime now) const {
   report.down_since_ms =
       report.is_replica && !link_up_ ? static_cast<std::uint64_t>((now - link_down_since_).ms()) : 0;
   report.keys = data_.size();
-  report.loaded_offset = loaded_offset_;
+  report.loaded = loaded_;
   report.loaded_of = loaded_of_;
   report.replicas = role_ == EngineRole::primary ? static_cast<std::uint32_t>(replicas_.size()) : 0;
   return report;

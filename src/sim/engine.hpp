@@ -30,6 +30,7 @@ struct EngineImage {  // what a dump file holds
   std::uint64_t offset = 0;
   std::optional<ShardId> of;  // whose data, where KnowHistory told of this history
   DataSet data;
+  std::uint64_t term = 0;  // in which the history was first seen
 };
 
 class Engine {
@@ -69,7 +70,7 @@ class Engine {
   const core::SlotKeyCounts& counts() const { return *counts_; }
   EngineImage image() const;
   // It has what it loaded, and Core has not made that newer by serving or a sync.
-  bool as_loaded() const { return loaded_offset_ > 0 && !newer_; }
+  bool as_loaded() const { return loaded_.known() && !newer_; }
   EngineRole role() const { return role_; }
   const DataSet& data() const { return data_; }
   bool exports(core::Slot slot) const;
@@ -102,7 +103,8 @@ class Engine {
   Rng rng_;
   EngineRole role_ = EngineRole::primary;
   std::string history_, previous_history_;
-  std::uint64_t offset_ = 0, previous_history_end_ = 0, loaded_offset_ = 0;
+  std::uint64_t offset_ = 0, previous_history_end_ = 0;
+  core::DataVersion loaded_;
   bool synced_ = false;  // as a replica: has completed a sync of the shard's history, in this life
   bool gave_ = false;    // as a primary: has written or fed a replica
   std::optional<ShardId> loaded_of_;

@@ -266,7 +266,7 @@ void Recovery::give_up_lost_data(const ShardId& shard) {
     if (node.provider().shard_id() != shard || node.core().routing().primary_here) continue;
     const auto report = node.engine().report(cluster_->now());
     const bool of_another = !report.completed_sync && report.loaded_of && *report.loaded_of != shard;
-    const auto has = of_another ? decltype(most){} : std::pair(report.keys, report.loaded_offset);
+    const auto has = of_another ? decltype(most){} : std::pair(report.keys, report.loaded.offset);
     if (!best || has > most) best = index, most = has;
   }
   if (best) cluster_->node(*best).command({"FAILOVER", most.first > 0 ? "FORCE" : "TAKEOVER"}, {});

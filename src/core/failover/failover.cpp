@@ -17,7 +17,7 @@ std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& other
 }
 
 EngineReport as_loaded(EngineReport report, bool of_any_age, bool unchanged) {
-  const bool counts = of_any_age || (unchanged && report.loaded_offset > 0);
+  const bool counts = of_any_age || (unchanged && report.loaded.known());
   if (counts && report.keys > 0 && !report.sync_in_progress) report.completed_sync = true;
   return report;
 }

@@ -253,7 +253,7 @@ bool keeps_confirmed(const Machine& m) { return is_named(m, m.view.self()) && m.
 
 bool has_confirmed(const Machine& m) {
   const bool saved = m.saved && !m.saved->own && m.saved->shard == m.view.own_shard();
-  const bool loaded = m.engine.report.loaded_offset > 0 && m.has_own_data();
+  const bool loaded = m.engine.report.loaded.known() && m.has_own_data();
   return keeps_confirmed(m) || (saved && loaded && is_named(m, m.view.self()));
 }
 

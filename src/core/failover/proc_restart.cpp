@@ -22,13 +22,19 @@ constexpr Duration standing_limit = seconds(3);  // how long a replica pursues w
 // outranks no replica that ran on.
 EngineReport came_back_with(const Machine& m) {
   auto has = m.has_own_data() ? m.engine.report : EngineReport{};
-  if (has.loaded_reign != 0) has.loaded_offset = 0;
+  if (has.loaded.append_only_term() != 0) has.loaded = {};
   return has;
+}
+
+// The version of what this node loaded, unless it has received or served anything since.
+DataVersion loaded_version(const Machine& m) {
+  const bool unchanged = !m.engine.data_of || m.restart.empty;
+  return unchanged && m.has_own_data() ? m.engine.report.loaded : DataVersion{};
 }
 
 bool lost_all(const Machine& m) {
   const auto has = came_back_with(m);
-  return came_back_empty(has.keys, has.loaded_offset);
+  return came_back_empty(has.keys, has.loaded.offset);
 }
 
 void open_gate(Machine& m) {
@@ -64,8 +70,13 @@ void resume(Machine& m, const char* why) {
 void ask(Machine& m, const std::vector<NodeId>& peers) {
   if (!m.every(ask_interval, m.restart.next_ask)) return;
   const auto has = came_back_with(m);
-  const RestartNotice notice{m.view.own_shard(), has.loaded_offset, has.keys};
-  for (const auto& peer : peers) m.send(peer, notice);
+  for (const auto& peer : peers) {
+    RestartNotice notice{m.view.own_shard(), has.loaded.offset, has.keys};
+    // If the peer's release is not known yet, a rejected notice is safer than an answer that ignores the version.
+    const auto* info = m.view.info(peer);
+    if (info == nullptr || info->compares_versions) notice.version = loaded_version(m);
+    m.send(peer, notice);
+  }
 }
 
 // With nothing to serve there is no hurry: whoever is held for dead now may have what this node lost.
@@ -80,7 +91,7 @@ std::vector<NodeId> whom_to_ask(const Machine& m) {
 
 RestartView view_of(const Machine& m, const std::vector<NodeId>& peers) {
   const auto has = came_back_with(m);
-  RestartView view{has.keys, has.loaded_offset, {}, 0, false};
+  RestartView view{has.keys, has.loaded.offset, {}, 0, false};
   const auto keepers = awaited(m);
   view.keeper_silent = VSWIM_RULE(in_sync_restart) && std::ranges::any_of(keepers, [&](const NodeId& node) {
                          return !m.restart.answers.contains(node);
@@ -221,9 +232,11 @@ void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& noti
   own.down_since_ms = 0;  // the two are compared: how long the link was down says nothing
   const bool barred =
       !why_not_stand(own, m.settings).empty() || (lacks_confirmed(m) && others_have_confirmed(m, from));
+  const Age age = m.engine.data_of ? Age::unknown : age_beside_primary(loaded_version(m), notice.version);
   const bool stands = m.end.phase == EndState::Phase::idle &&
-                      stands_after_restart(own, m.engine.ran_on || keeps_confirmed(m), barred, notice);
-  m.send(from, RestartAnswer{notice.shard, stands, own.offset, own.keys, own.completed_sync});
+                      stands_after_restart(own, m.engine.ran_on || keeps_confirmed(m), barred, notice, age);
+  const bool superseded = age == Age::older || age == Age::equal;  // The primary may replace such a copy.
+  m.send(from, RestartAnswer{notice.shard, stands, own.offset, own.keys, own.completed_sync && !superseded});
   if (!stands) return;
   m.restart.announced_by = from;
   m.restart.announced_empty = empty;

@@ -10,14 +10,23 @@ bool came_back_empty(std::uint64_t keys, std::uint64_t loaded_offset) {
   return keys == 0 && loaded_offset == 0;
 }
 
-bool stands_after_restart(const EngineReport& own, bool ran_on, bool barred, const RestartNotice& primary) {
+Age age_beside_primary(const DataVersion& own, const DataVersion& primary) {
+  if (!VSWIM_RULE(newest_copy)) return Age::unknown;
+  const Age age = compare(own, primary);
+  // The offset of an append-only file is only a lower bound, and a primary appends each write before its replicas do.
+  const bool same_stream = own.history.empty() && own.term == primary.term;
+  return age == Age::newer && same_stream ? Age::unknown : age;
+}
+
+bool stands_after_restart(const EngineReport& own, bool ran_on, bool barred, const RestartNotice& primary,
+                          Age age) {
   if (barred || !own.completed_sync) return false;
   if (ran_on) {
     // It saw everything the primary ever gave it. Only a primary that loaded more than that outranks it.
     return own.offset >= primary.loaded_offset && (own.keys > 0 || primary.keys == 0);
   }
-  // All restarted: the logged primary resumes with what it has. Which of two loaded data sets is newer their
-  // offsets do not tell, and an older one may be what an operator put there.
+  if (age != Age::unknown) return age == Age::newer;
+  // The logged primary resumes with a copy of unknown age, because an operator may have put it there.
   return own.keys > 0 && came_back_empty(primary.keys, primary.loaded_offset);
 }
 

@@ -15,9 +15,13 @@ namespace vswim::core {
 // With nothing: no keys, nor a history that had ended without any.
 bool came_back_empty(std::uint64_t keys, std::uint64_t loaded_offset);
 
+// Replica that has only what it loaded: how that relates to what the restarted primary loaded.
+Age age_beside_primary(const DataVersion& own, const DataVersion& primary);
+
 // Replica: does it stand against the logged primary that announced its restart? `ran_on`: this process was
 // linked to the primary, or was primary, in its present life. `barred`: why_not_stand gave a reason.
-bool stands_after_restart(const EngineReport& own, bool ran_on, bool barred, const RestartNotice& primary);
+bool stands_after_restart(const EngineReport& own, bool ran_on, bool barred, const RestartNotice& primary,
+                          Age age = Age::unknown);
 
 enum class RestartVerdict : std::uint8_t { wait, resume, stay_down };
 struct RestartView {

@@ -58,11 +58,12 @@ bool has_copy_soon(const Machine& m) {
 
 std::uint64_t standing_reign(const Machine& m) {
   const auto& report = m.engine.report;
-  return !m.engine.data_of && report.loaded_offset > 0 && m.has_own_data() ? report.loaded_reign : 0;
+  return !m.engine.data_of && report.loaded.known() && m.has_own_data() ? report.loaded.append_only_term()
+                                                                        : 0;
 }
 
 std::uint64_t standing_offset(const Machine& m) {
-  return standing_reign(m) != 0 ? m.engine.report.loaded_offset : m.engine.report.offset;
+  return standing_reign(m) != 0 ? m.engine.report.loaded.offset : m.engine.report.offset;
 }
 
 std::string why_not_succeed(const Machine& m) {
@@ -89,7 +90,7 @@ bool would_succeed(const Machine& m) {
 // append-only file that was put there.
 std::string why_not_force(const Machine& m) {
   const auto engine = standing_report(m);
-  const bool loaded = (engine.keys > 0 || engine.loaded_offset > 0) && m.has_own_data();
+  const bool loaded = (engine.keys > 0 || engine.loaded.known()) && m.has_own_data();
   if (engine.loading) return "the data set is still being loaded";
   if (engine.sync_in_progress) return "a full sync is in progress";
   if (!engine.completed_sync && !loaded) return "no sync of this shard's history was ever completed";

@@ -58,7 +58,8 @@ std::vector<AofMarks::Mark> AofMarks::read() const {
   return marks;
 }
 
-// Nobody waits for the disk. Another thread has it keep a first mark, without which a power loss would leave none that fits.
+// Nobody waits for the disk. Another thread has it keep a first mark, without which a power loss would leave none that fits,
+// and the mark of a new term, without which the file would seem older than those of the replicas.
 bool AofMarks::write(const Mark& mark, bool first) {
   std::string text = std::to_string(mark.number) + ' ' + mark.age.shard.hex();
   for (const auto number :
@@ -71,7 +72,8 @@ bool AofMarks::write(const Mark& mark, bool first) {
   const auto at = static_cast<off_t>(line_of(mark.number, first) * line_bytes);
   if (::pwrite(file.get(), line.data(), line_bytes, at) != static_cast<ssize_t>(line_bytes)) return false;
   const bool busy = syncs_.valid() && syncs_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
-  if (first && !busy) syncs_ = std::async([written = std::move(file)] { ::fsync(written.get()); });
+  if ((first || mark.age.reign != last_.age.reign) && !busy)
+    syncs_ = std::async([written = std::move(file)] { ::fsync(written.get()); });
   return true;
 }
 

@@ -160,7 +160,7 @@ void Engine::know(const core::KnowHistory& known) {
   mark_wanted_ = true;
   mark_aof();
   if (before.history == known.history && before.shard == known.shard) return;
-  if (histories_.add(known.history, known.shard)) return;
+  if (histories_.add(known.history, known.shard, known.reign)) return;
   log_.warning("the histories of this shard's data could not be written beside the state file");
 }
 
@@ -200,8 +200,8 @@ void Engine::judge_loaded_aof() {
   if (!found || (found->goes_on && loaded_of_ && loaded_of_ != found->age.shard))
     return log_.notice("it is not known how old the append-only file is");
   loaded_of_ = found->age.shard;
-  loaded_offset_ = std::max<std::uint64_t>(found->age.offset, 1);
-  loaded_reign_ = std::max<std::uint64_t>(found->age.reign, 1);
+  loaded_version_ = {"", std::max<std::uint64_t>(found->age.reign, 1),
+                     std::max<std::uint64_t>(found->age.offset, 1)};
   log_.notice("the append-only file has data of shard " + found->age.shard.hex() + " up to offset " +
               std::to_string(found->age.offset));
 }
@@ -210,11 +210,12 @@ void Engine::judge_loaded_aof() {
 void Engine::judge_loaded(const ReplicationInfo& info) {
   loaded_ = Loaded::judged;
   if (has_aof()) return judge_loaded_aof();
-  const auto known = histories_.shard_of(info.is_replica ? info.history : info.former_history);
+  const std::string& history = info.is_replica ? info.history : info.former_history;
+  const auto known = histories_.shard_of(history);
   const std::uint64_t here = known ? std::max<std::uint64_t>(info.offset, 1) : 0;  // as in parse_replication
   const std::uint64_t end = info.is_replica ? here : info.former_end;
   loaded_of_ = end > 0 ? known : histories_.newest();
-  if (loaded_of_ || histories_.empty()) loaded_offset_ = end;
+  if (loaded_of_ || histories_.empty()) loaded_version_ = {history, histories_.term_of(history), end};
 }
 
 void Engine::note_name(const ReplicationInfo& info) {
@@ -231,7 +232,7 @@ core::EngineReport Engine::report(Instant now) {
   if (loaded_ == Loaded::just_now && !loading_) judge_loaded(info);
   if (info.sync_in_progress && !info.link_up) {
     synced_ = false;
-    if (info.is_replica) loaded_offset_ = 0;  // what was loaded is being replaced
+    if (info.is_replica) loaded_version_ = {};  // what was loaded is being replaced
   }
   if (info.is_replica && info.link_up) synced_ = true;
   core::EngineReport report;
@@ -246,9 +247,8 @@ core::EngineReport Engine::report(Instant now) {
   report.completed_sync = synced_ || !(info.is_replica || attached_);
   report.down_since_ms = info.down_since_ms;
   report.keys = keys();
-  report.loaded_offset = loaded_offset_;
+  report.loaded = loaded_version_;
   report.loaded_of = loaded_of_;
-  report.loaded_reign = loaded_reign_;
   report.replicas = info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();
   if (info.is_replica && info.link_up) report.link = own_end_;

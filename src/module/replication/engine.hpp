@@ -89,7 +89,7 @@ class Engine {
   bool attached_ = false;
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
-  std::uint64_t loaded_offset_ = 0, loaded_reign_ = 0;
+  core::DataVersion loaded_version_;
   std::optional<ShardId> loaded_of_;
   std::string refusal_;
   Instant next_refusal_{};

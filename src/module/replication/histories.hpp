@@ -4,6 +4,7 @@
 // believed to be of the shard that the node is in.
 #pragma once
 
+#include <cstdint>
 #include <deque>
 #include <optional>
 #include <string>
@@ -17,7 +18,9 @@ class Histories {
  public:
   void open(const std::string& path);  // a missing or damaged file is an empty one
   // False when the disk did not take it.
-  bool add(const std::string& history, const ShardId& shard);
+  bool add(const std::string& history, const ShardId& shard, std::uint64_t term = 0);
+  std::uint64_t term_of(
+      std::string_view history) const;  // When it was first added for its shard; 0 if that is unknown.
   std::optional<ShardId> shard_of(std::string_view history) const;
   std::optional<ShardId> newest() const;
   bool empty() const { return known_.empty(); }
@@ -27,6 +30,7 @@ class Histories {
   struct Known {
     std::string history;
     ShardId shard;
+    std::uint64_t term = 0;
   };
   bool save() const;
 

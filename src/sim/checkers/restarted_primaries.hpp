@@ -94,14 +94,14 @@ class RestartedPrimaries {
       return;  // elected
     if (!own.loaded) return;
     const auto& loaded = *own.loaded;
-    if (loaded.loaded_offset >= death.report.offset) return;                         // nothing was lost
-    if (loaded.loaded_offset > 0 && loaded.history != death.report.history) return;  // not comparable
+    if (loaded.loaded.offset >= death.report.offset) return;                         // nothing was lost
+    if (loaded.loaded.offset > 0 && loaded.history != death.report.history) return;  // not comparable
     for (const auto other : death.in_sync) {
       const auto& report = *nodes_[other].report;
-      if (report.history != death.report.history || report.offset < loaded.loaded_offset) continue;
+      if (report.history != death.report.history || report.offset < loaded.loaded.offset) continue;
       if (report.keys == 0 || !report.completed_sync) continue;
       violations_->add("I22", node_name(core.node), now,
-                       "resumes as primary with offset " + std::to_string(loaded.loaded_offset) + " of " +
+                       "resumes as primary with offset " + std::to_string(loaded.loaded.offset) + " of " +
                            std::to_string(death.report.offset) + " while " + node_name(other) + " has " +
                            std::to_string(report.offset));
       return;

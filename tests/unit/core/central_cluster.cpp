@@ -75,7 +75,7 @@ class CentralCluster : public Cluster {
     auto& n = *nodes_[node];
     n.engine = Engine{};
     n.engine.report.keys = data.keys;
-    n.engine.report.offset = n.engine.report.loaded_offset = data.offset;
+    n.engine.report.offset = n.engine.report.loaded.offset = data.offset;
     n.engine.report.completed_sync = data.completed_sync;
     n.notes.clear();
     n.core = std::make_unique<Core>(n.settings, n.engine.counts, now_, Rng(rng_.next()));

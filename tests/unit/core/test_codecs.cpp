@@ -138,6 +138,8 @@ TEST_CASE("Core messages survive the way there and back") {
   const std::vector<CoreMessage> messages = {OffsetQuestion{shard},
                                              OffsetAnswer{shard, 77, true, false},
                                              RestartNotice{shard, 5, 6},
+                                             RestartNotice{shard, 5, 6, {"abc", 3, 5}},
+                                             RestartNotice{shard, 0, 6, {"", 3, 5}},
                                              RestartAnswer{shard, true, 1, 2, false},
                                              ClaimQuestion{shard, slots},
                                              ClaimQuestion{shard, {}},

@@ -80,7 +80,7 @@ TEST_CASE(
   CHECK(is_primary(*cluster, 2));
 }
 
-TEST_CASE("a backup that was put in the place of a primary's data is served") {
+TEST_CASE("a backup of unknown age that was put in the place of a primary's data is served") {
   auto cluster = shard_with_data(3);
   for (std::size_t i = 0; i < 3; ++i) cluster->crash(i);
   cluster->restart(0, {10, 100, false});
@@ -187,6 +187,22 @@ TEST_CASE("the restart rule, case by case") {
   CHECK(judge_restart(view) == RestartVerdict::wait);
 }
 
+TEST_CASE("the versions of two files compare by history, term and offset") {
+  const auto check = [](const DataVersion& newer, const DataVersion& older) {
+    CHECK(compare(newer, older) == Age::newer);
+    CHECK(compare(older, newer) == Age::older);
+    CHECK(compare(newer, newer) == Age::equal);
+  };
+  check({"a", 3, 200}, {"a", 9, 100});  // One server saw this history earlier than the other.
+  check({"b", 4, 100}, {"a", 3, 200});
+  check({"", 4, 100}, {"", 3, 200});
+  check({"", 3, 200}, {"", 3, 100});
+  CHECK(compare({"a", 3, 100}, {}) == Age::unknown);
+  CHECK(compare({"a", 3, 200}, {"b", 0, 100}) == Age::unknown);
+  CHECK(compare({"a", 4, 200}, {"", 3, 100}) == Age::unknown);
+  CHECK(age_beside_primary({"", 3, 200}, {"", 3, 100}) == Age::unknown);
+}
+
 TEST_CASE("a log that is replayed names others on the way: that does not excuse from asking the replicas") {
   Rng rng(3);
   const auto self = rng.id<NodeId>(), other = rng.id<NodeId>();
@@ -252,7 +268,7 @@ TEST_CASE(
 TEST_CASE("what a node loaded in another shard is nothing to stand with in this one") {
   EngineReport report;
   report.keys = 10;
-  report.loaded_offset = 100;
+  report.loaded.offset = 100;
   SlotKeyCounts counts;
   Machine m(Settings{}, counts, Instant{}, Rng(1));
   m.engine.report = report;

@@ -19,13 +19,15 @@ TEST_CASE("a restarted node knows whose data a dump is") {
     histories.open(path);
     CHECK(histories.empty());
     CHECK(histories.add("aa", first));
-    CHECK(histories.add("bb", second));
+    CHECK(histories.add("bb", second, 7));
+    CHECK(histories.add("bb", second, 9));
     CHECK(histories.add("aa", second));
   }
   Histories histories;
   histories.open(path);
   CHECK(histories.shard_of("aa") == second);
   CHECK(histories.shard_of("bb") == second);
+  CHECK(histories.term_of("bb") == 7);
   CHECK_FALSE(histories.shard_of("cc"));
   CHECK(histories.add("cc", first));
   CHECK(histories.newest() == first);
@@ -37,6 +39,7 @@ TEST_CASE("a restarted node knows whose data a dump is") {
   std::ofstream(path) << "aa " << second.hex() << "\nbb no-shard\ntorn";
   histories.open(path);
   CHECK(histories.shard_of("aa") == second);
+  CHECK(histories.term_of("aa") == 0);
   CHECK_FALSE(histories.shard_of("bb"));
   std::filesystem::remove_all(folder);
   CHECK_FALSE(histories.add("dd", first));

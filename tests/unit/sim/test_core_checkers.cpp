@@ -250,7 +250,7 @@ TEST_CASE("I22 goes red when a primary resumes with less while a replica has run
     bad = false;
   }
   SECTION("nothing was lost: good") {
-    returned.loaded_offset = 100;
+    returned.loaded.offset = 100;
     bad = false;
   }
   SECTION("named anew: good") {
