@@ -56,9 +56,14 @@ std::optional<ShardId> first_of(const Machine& m, Kin kind, const Holds& holds) 
   return first;
 }
 
+// The shard has served since the last input, however long a command has kept this thread busy.
+bool served_throughout(const Machine& m) { return m.leased() && m.substitute.lapses == m.lease.lapses; }
+
 // A failover takes a moment without a lease, which is forgiven.
 void note_service(Machine& m) {
   auto& s = m.substitute;
+  if (served_throughout(m)) s.served_at = m.now;
+  s.lapses.reset();
   if (!m.leased()) {
     s.leaseless_since = std::min(s.leaseless_since, m.now);
     return;
@@ -68,6 +73,7 @@ void note_service(Machine& m) {
   if (!named || !m.view.is_alive(named->node)) return;
   if (m.now > s.served_at + m.settings.lease_ttl * 2) s.served_since = m.now;
   s.served_at = m.now;
+  s.lapses = m.lease.lapses;
 }
 
 // While an ancestor has a primary it either wins over all substitutes or comes to one: rivals wait for that.
@@ -156,7 +162,8 @@ std::uint64_t fitness_to_substitute(const Machine& m) {
 bool went_on(const Machine& m) {
   const auto& s = m.substitute;
   const auto ttl = m.settings.lease_ttl;
-  return m.now <= s.served_at + ttl * 2 && s.served_at >= s.served_since + ttl;
+  const Instant served_at = served_throughout(m) ? m.now : s.served_at;
+  return m.now <= served_at + ttl * 2 && served_at >= s.served_since + ttl;
 }
 
 std::optional<ShardId> stronger_kin(const Machine& m) {
