@@ -380,7 +380,7 @@ void Core::begin_graceful_end(Instant now, bool failover_asked) {
   advance(*state_);
 }
 
-bool Core::gives_slots_away() const { return core::gives_slots_away(*state_); }
+bool Core::postpones_end() const { return core::postpones_end(*state_); }
 
 void Core::cancel_graceful_end(Instant now) {
   state_->begin(now);

@@ -160,8 +160,8 @@ class Core {
   void begin_graceful_end(Instant now, bool failover_asked = false);
   static constexpr Duration graceful_end_limit =
       seconds(2);  // for an heir; then the server begins its own end
-  // Of a shard's last server, first: it ends later, and serves meanwhile.
-  bool gives_slots_away() const;
+  // It keeps serving until its slots have moved away, or until a replica has finished its sync.
+  bool postpones_end() const;
   void cancel_graceful_end(Instant now);  // the server did not end after all: serve, or follow, again
   Output take_output();
 

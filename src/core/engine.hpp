@@ -110,8 +110,9 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   // the offset of an append-only file: `offset` starts again, and so does that of the shard if this node becomes its primary.
   DataVersion loaded;
   std::optional<ShardId> loaded_of;
-  std::uint32_t replicas = 0;  // primary: connected replicas that have its data and get what is new
-  std::string link;            // replica, while it is up: this node's end of it, "ip:port"
+  std::uint32_t replicas = 0;          // primary: connected replicas that have its data and get what is new
+  std::uint32_t syncing_replicas = 0;  // primary: connected replicas that are still receiving a full sync
+  std::string link;                    // replica, while it is up: this node's end of it, "ip:port"
   std::string
       refusal;  // primary: the code of the error that it has for every write now ("OOM"), or for new clients
   friend bool operator==(const EngineReport&, const EngineReport&) = default;

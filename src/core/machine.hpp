@@ -405,7 +405,7 @@ bool holds_writes_to_end(const Machine& m);
 void cancel_graceful_end_of(Machine& m);
 void step_graceful_end(Machine& m);
 void on_courted(Machine& m, const NodeId& by);
-bool gives_slots_away(const Machine& m);  // before it ends
+bool postpones_end(const Machine& m);
 
 // ---- proc_in_sync.cpp ----
 void on_feed(Machine& m, const FeedReport& feed);

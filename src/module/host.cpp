@@ -252,7 +252,7 @@ void Host::feed_core(Instant now) {
   if (auto write = security_.keyrings().next_write(now)) node_->submit(std::move(*write));
   for (const Note& note : node_->drain_notes()) log_.write(note);
   core_.on_turn(now);
-  if (graceful_.tick(now, core_.gives_slots_away())) core_.cancel_graceful_end(now);
+  if (graceful_.tick(now, core_.postpones_end())) core_.cancel_graceful_end(now);
 }
 
 void Host::report_engine(Instant now) {

@@ -97,15 +97,25 @@ struct Takeovers {
 };
 
 struct EndState {
-  enum class Phase : std::uint8_t { idle, courted, waiting, writing, emptying, releasing, done };
+  enum class Phase : std::uint8_t {
+    idle,
+    courted,
+    waiting,
+    awaiting_sync,
+    writing,
+    emptying,
+    releasing,
+    done
+  };
   Phase phase = Phase::idle;
-  bool failover_asked = false;       // also to a replica with cluster-replica-no-failover
-  bool doubtful = false;             // the log gave no answer to a hand-over, which may still be written
-  Instant courted_until{};           // by a primary that looks for an heir: this replica may be named
-  Ticket release;                    // of the operation that gives the lease back
-  Instant started{}, asked{};        // the replicas, for their offsets
-  std::uint64_t reports = 0;         // of the engine, before writes were held
-  Instant limit = Instant::never();  // never: as long as the server waits for its replicas
+  bool failover_asked = false;        // also to a replica with cluster-replica-no-failover
+  bool doubtful = false;              // the log gave no answer to a hand-over, which may still be written
+  Instant courted_until{};            // by a primary that looks for an heir: this replica may be named
+  std::optional<Instant> sync_limit;  // until when a replica that is still syncing is waited for
+  Ticket release;                     // of the operation that gives the lease back
+  Instant started{}, asked{};         // the replicas, for their offsets
+  std::uint64_t reports = 0;          // of the engine, before writes were held
+  Instant limit = Instant::never();   // never: as long as the server waits for its replicas
 };
 
 }  // namespace vswim::core

@@ -1,6 +1,7 @@
 // SHUTDOWN and SIGTERM: hold writes, wait until the best replica has everything, name it in the log, give the
 // lease back. The server begins its own end after two seconds at most. It waits for connected replicas then
 // (shutdown-timeout), and so does this node, still primary: who took over before would lose what is missing.
+// If its only replicas are still syncing, the primary first keeps serving until one of them has the data.
 // With swim.rebalance the last server of a shard gives its slots away first, and serves until they are gone.
 #include <algorithm>
 #include <utility>
@@ -15,6 +16,7 @@ namespace {
 using Phase = EndState::Phase;
 constexpr Duration waiting_limit = milliseconds(1'500);  // leaves time for the log
 constexpr Duration others_first = milliseconds(750);     // before one with cluster-replica-no-failover
+constexpr Duration sync_wait_max = seconds(60);
 constexpr Duration retry_after = milliseconds(20);
 constexpr Duration courtship = seconds(1);  // from the question to the answer in the log
 
@@ -64,6 +66,31 @@ std::optional<NodeId> heir(const Machine& m) {
   return best ? std::optional(best->node) : std::nullopt;
 }
 
+// No replica can take over yet, but one is receiving or loading the data.
+bool only_syncing_replicas(const Machine& m) {
+  const auto& report = m.engine.report;
+  bool syncing = report.syncing_replicas > 0;
+  for (const auto& node : m.reachable_peers()) {
+    const auto* answer = offset_since(m, node, m.end.asked);
+    if (answer != nullptr && may_be_named(m, node, *answer)) return false;
+    syncing |= answer != nullptr && !answer->synced && report.replicas > 0;
+  }
+  return syncing && has_possible_heirs(m);
+}
+
+// Writes resume only if no earlier attempt may still name a successor.
+bool begins_to_await_sync(Machine& m) {
+  if (m.end.sync_limit || m.end.doubtful || m.proposes() || !only_syncing_replicas(m)) return false;
+  m.note(NoteLevel::notice,
+         "shutdown: a replica is still syncing, so this primary keeps serving for at most " +
+             std::to_string(sync_wait_max.ms() / 1'000) + " s");
+  m.end.phase = Phase::awaiting_sync;
+  m.end.sync_limit = m.in(sync_wait_max);
+  m.end.limit = Instant::never();
+  m.dirty = true;
+  return true;
+}
+
 bool empties_itself(Machine& m) {
   if (!give_slots_away(m)) return false;
   m.end.phase = Phase::emptying;
@@ -100,7 +127,7 @@ void wait_for_heir(Machine& m) {
           const auto* answer = offset_since(m, node, m.end.asked);
           return answer != nullptr && may_be_named(m, node, *answer);
         });
-    if (!somebody_lags && empties_itself(m)) return;
+    if (begins_to_await_sync(m) || (!somebody_lags && empties_itself(m))) return;
     if (m.engine.report.replicas == 0) {
       m.note(NoteLevel::warning, "shutdown: no replica caught up in time, leaving the choice to failover");
       return release(m);
@@ -139,6 +166,11 @@ void hand_over(Machine& m) {
   if (!hands_over) return release(m);
   m.end.phase = Phase::waiting;
   m.wake_at(m.now);
+}
+
+void await_sync(Machine& m) {
+  if (!m.primary_here || m.due(*m.end.sync_limit) || !only_syncing_replicas(m)) return hand_over(m);
+  ask_offsets(m, m.end.asked);
 }
 
 }  // namespace
@@ -187,6 +219,7 @@ void step_graceful_end(Machine& m) {
     return finish(m);
   }
   if (m.end.phase == Phase::waiting) wait_for_heir(m);
+  if (m.end.phase == Phase::awaiting_sync) await_sync(m);
   if (m.end.phase == Phase::emptying && !give_slots_away(m)) hand_over(m);
 }
 
@@ -194,6 +227,8 @@ void on_courted(Machine& m, const NodeId& by) {
   if (m.is_replica_role() && m.log.primaryship()->node == by) m.end.courted_until = m.now + courtship;
 }
 
-bool gives_slots_away(const Machine& m) { return m.end.phase == Phase::emptying; }
+bool postpones_end(const Machine& m) {
+  return m.end.phase == Phase::emptying || m.end.phase == Phase::awaiting_sync;
+}
 
 }  // namespace vswim::core

@@ -147,6 +147,8 @@ bool give_slots_away(Machine& m) {
   const auto picture = picture_of(m);
   auto others = slots_by_shard(m, picture);
   std::erase_if(others, [&](const ShardSlots& shard) { return shard.shard == m.view.own_shard(); });
+  if (f.given_from == 0 && std::ssize(others) < m.settings.shards)
+    return false;  // Too few shards would remain.
   const bool gave = all_serve(m, picture) && others_have_replicas(m, picture) &&
                     give(m, plan_slot_moves(others, {{m.view.own_shard(), own}}),
                          "shutdown: nobody else has this shard's data. Before this server ends, slots ");

@@ -96,8 +96,8 @@ void GracefulEnd::begin_by_signal(Instant now) {
   if (state_ == State::running) start(now);
 }
 
-bool GracefulEnd::tick(Instant now, bool slots_leave) {
-  if (slots_leave && state_ == State::handing_over) deadline_ = now + core::Core::graceful_end_limit;
+bool GracefulEnd::tick(Instant now, bool postponed) {
+  if (postponed && state_ == State::handing_over) deadline_ = now + core::Core::graceful_end_limit;
   if (now < deadline()) return false;
   if (state_ == State::handing_over) {
     log_.warning("the handover took longer than 2 s: going without it");

@@ -1,5 +1,5 @@
 // An orderly end: before the server goes, Core hands the primaryship to the best replica and gives the lease
-// back. At most two seconds, then the server goes anyway, unless slots have to leave first. SHUTDOWN waits for it in its client; SIGTERM and
+// back. At most two seconds, then the server goes anyway, unless Core postpones it. SHUTDOWN waits for it in its client; SIGTERM and
 // SIGINT arrive through the module's own handler, which calls the server's when it is time.
 #pragma once
 
@@ -50,8 +50,8 @@ class GracefulEnd {
   void handed_over() {
     if (state_ == State::handing_over) state_ = State::ready;
   }
-  // `slots_leave`: first, for as long as that takes. True: the server refused to go, the node takes part again.
-  bool tick(Instant now, bool slots_leave);
+  // `postponed`: Core needs more time. True: the server refused to go, the node takes part again.
+  bool tick(Instant now, bool postponed);
 
   State state() const { return state_; }
   Instant deadline() const {

@@ -250,6 +250,7 @@ core::EngineReport Engine::report(Instant now) {
   report.loaded = loaded_version_;
   report.loaded_of = loaded_of_;
   report.replicas = info.replicas_online;
+  report.syncing_replicas = info.replicas - info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();
   if (info.is_replica && info.link_up) report.link = own_end_;
   if (info.is_replica || loading_) {
