@@ -106,6 +106,7 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
       false;  // replica: has completed a sync of the followed primary's history, or was primary
   std::uint64_t down_since_ms = 0;  // replica: how long the link has been down
   std::uint64_t keys = 0;           // keys in the data set
+  bool loaded_functions = false;    // The data that this process loaded at its start included functions.
   // What this process loaded when it started, and whose data that is, as far as KnowHistory has told. The server does not take up
   // the offset of an append-only file: `offset` starts again, and so does that of the shard if this node becomes its primary.
   DataVersion loaded;

@@ -21,11 +21,12 @@ struct Mark {  // a field of a node's info that is left out unless it holds
   bool NodeInfo::*field;
 };
 constexpr Mark marks[] = {
-    {"flags", "nofailover", &NodeInfo::no_failover}, {"confirms", "yes", &NodeInfo::confirms},
-    {"tells", "link", &NodeInfo::tells_link},        {"names", "keys", &NodeInfo::names_keys},
-    {"takes", "strings", &NodeInfo::takes_strings},  {"hears", "tcp", &NodeInfo::deaf},
-    {"knows", "wishes", &NodeInfo::takes_wishes},    {"slots", "no", &NodeInfo::slotless},
-    {"arbiter", "yes", &NodeInfo::arbiter},          {"compares", "versions", &NodeInfo::compares_versions}};
+    {"flags", "nofailover", &NodeInfo::no_failover},  {"confirms", "yes", &NodeInfo::confirms},
+    {"tells", "link", &NodeInfo::tells_link},         {"names", "keys", &NodeInfo::names_keys},
+    {"takes", "strings", &NodeInfo::takes_strings},   {"hears", "tcp", &NodeInfo::deaf},
+    {"knows", "wishes", &NodeInfo::takes_wishes},     {"slots", "no", &NodeInfo::slotless},
+    {"arbiter", "yes", &NodeInfo::arbiter},           {"compares", "versions", &NodeInfo::compares_versions},
+    {"functions", "yes", &NodeInfo::brings_functions}};
 
 std::optional<std::uint16_t> parse_port(std::string_view text) {
   const auto number = parse_number(text, 65'535);

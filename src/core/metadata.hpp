@@ -40,6 +40,7 @@ struct NodeInfo {
   bool slotless = false;           // its clients know nothing of slots (set/set.hpp)
   bool arbiter = false;
   std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has formed
+  bool brings_functions = false;      // into a set that forms
   std::uint16_t sentinel_port = 0;
   std::uint64_t loaded_reign = 0;  // while it has only what it loaded (EngineReport)
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;

@@ -61,6 +61,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   info.confirms = m.primary_here && m.log.in_sync();
   info.slotless = m.table.slotless;
   info.brings_keys = brings_keys(m);
+  info.brings_functions = info.brings_keys.has_value() && m.engine.report.loaded_functions;
   info.loaded_reign = standing_reign(m);
   info.compares_versions = true;
   info.deaf = status::is_deaf(m);

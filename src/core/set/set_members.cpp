@@ -62,21 +62,23 @@ std::vector<PlacedServer> founders_of_set(Machine& m, std::vector<PlacedServer> 
                  std::to_string(servers.size() - 1) + " of the others");
   if (servers.size() < 2)
     return waits("a second server is there: name both in swim.seeds, or CLUSTER MEET it");
-  std::vector<PlacedServer> empty, with_keys;
+  std::vector<PlacedServer> empty, with_functions, with_keys;
   for (auto& server : servers) {
     const auto* info = m.view.info(server.id);
     if (info != nullptr && !may_keep_set(m, server.id)) continue;
     if (info == nullptr || !info->brings_keys)
       return waits(m.name_of(server.id) + " has told whether it has keys");
-    (*info->brings_keys ? with_keys : empty).push_back(std::move(server));
+    auto& without_keys = info->brings_functions ? with_functions : empty;
+    (*info->brings_keys ? with_keys : without_keys).push_back(std::move(server));
   }
   if (with_keys.size() > 1)
     return waits("only one server has keys, and both " + m.name_of(with_keys[0].id) + " and " +
                  m.name_of(with_keys[1].id) + " have some: say FLUSHALL to those whose data is not wanted");
-  if (with_keys.empty() && empty.empty())
+  if (with_keys.empty() && with_functions.empty() && empty.empty())
     return waits("a server with swim.slots no is there that is no arbiter");
   m.set.told.clear();
-  return with_keys.empty() ? empty : with_keys;
+  if (!with_keys.empty()) return with_keys;
+  return with_functions.empty() ? empty : with_functions;
 }
 
 void note_left_out(Machine& m) {

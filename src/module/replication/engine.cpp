@@ -166,6 +166,14 @@ void Engine::know(const core::KnowHistory& known) {
 
 bool Engine::has_aof() const { return (api_.GetContextFlags(ctx_) & context_flag::append_only) != 0; }
 
+bool Engine::has_functions() const {
+  ServerInfo* info = api_.GetServerInfo(ctx_, "memory");
+  const char* libraries = api_.ServerInfoGetFieldC(info, "number_of_libraries");
+  const bool any = libraries != nullptr && leading_number<std::uint64_t>(libraries) > 0;
+  api_.FreeServerInfo(ctx_, info);
+  return any;
+}
+
 // What the server has yet to append. None: the file is not of this data, as after a full sync until it has been written anew.
 std::optional<std::uint64_t> Engine::unwritten_aof() const {
   ServerInfo* info = api_.GetServerInfo(ctx_, "persistence");
@@ -209,6 +217,7 @@ void Engine::judge_loaded_aof() {
 // A replica takes up the history of its dump, a primary has it for its former one.
 void Engine::judge_loaded(const ReplicationInfo& info) {
   loaded_ = Loaded::judged;
+  loaded_functions_ = has_functions();
   if (has_aof()) return judge_loaded_aof();
   const std::string& history = info.is_replica ? info.history : info.former_history;
   const auto known = histories_.shard_of(history);
@@ -248,6 +257,7 @@ core::EngineReport Engine::report(Instant now) {
   report.down_since_ms = info.down_since_ms;
   report.keys = keys();
   report.loaded = loaded_version_;
+  report.loaded_functions = loaded_functions_;
   report.loaded_of = loaded_of_;
   report.replicas = info.replicas_online;
   report.syncing_replicas = info.replicas - info.replicas_online;

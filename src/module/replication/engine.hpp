@@ -73,6 +73,7 @@ class Engine {
   void judge_loaded(const ReplicationInfo& info);
   void judge_loaded_aof();
   bool has_aof() const;
+  bool has_functions() const;
   std::optional<std::uint64_t> unwritten_aof() const;
   std::string find_own_end() const;
   void note_name(const ReplicationInfo& info);
@@ -90,6 +91,7 @@ class Engine {
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
   core::DataVersion loaded_version_;
+  bool loaded_functions_ = false;
   std::optional<ShardId> loaded_of_;
   std::string refusal_;
   Instant next_refusal_{};
