@@ -230,9 +230,18 @@ TEST_CASE("I22 goes red when a primary resumes with less while a replica has run
   primaryships.on_register(ids.shard, reg("primaryship", ids.a.hex(), 3));
   CoresSeen cores{serving(0, ids.a, ids.shard, 3), serving(1, ids.b, ids.shard, 3)};
   cores[1].primary_here = false;
-  core::EngineReport primary{false, false, false, false, 100, "h", {}, true, 0, 10, 0, {}, 0, 1, {}, {}};
-  core::EngineReport replica{true, true, false, false, 100, "h", {}, true, 0, 10, 0, {}, 0, 0, {}, {}};
-  core::EngineReport returned{false, false, false, false, 60, "h", {}, true, 0, 6, 60, {}, 0, 0, {}, {}};
+  const auto report_of = [](bool is_replica, std::uint64_t offset, std::uint64_t keys, std::uint64_t loaded) {
+    core::EngineReport report;
+    report.is_replica = report.link_up = is_replica;
+    report.offset = offset;
+    report.history = "h";
+    report.completed_sync = true;
+    report.keys = keys;
+    report.loaded.offset = loaded;
+    return report;
+  };
+  auto primary = report_of(false, 100, 10, 0), replica = report_of(true, 100, 10, 0);
+  auto returned = report_of(false, 60, 6, 60);
   checker.on_core(now, cores[0], primary, cores);
   checker.on_core(now, cores[1], replica, cores);
   checker.on_turn(now, 1);
