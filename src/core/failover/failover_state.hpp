@@ -83,9 +83,10 @@ struct ManualState {  // the replica's side
 struct SubstituteState {
   Instant leaseless_since = Instant::never();
   Instant served_since{}, served_at = Instant::long_ago();  // the shard, as this node saw it with a lease
-  std::optional<std::uint64_t> lapses;  // of the lease, if the shard was serving at the last input
-  int round = 0;                        // of questions to the other members
-  bool is_needless = false;             // one of them has a lease, or would do it better
+  bool served_while_split =
+      false;                 // At the last input the shard served, and a member may have been substituting.
+  int round = 0;             // of questions to the other members
+  bool is_needless = false;  // one of them has a lease, or would do it better
   std::optional<ShardId> asked_kin, gives_way_to;
   Instant gives_way_until = Instant::long_ago();
   Instant next_round{}, next_ask_of_kin{}, next_withdrawal{};

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/mutation.hpp"
 #include "core/failover/standing.hpp"
 #include "core/failover/takeover.hpp"
 
@@ -18,7 +19,8 @@ constexpr Duration ask_interval = milliseconds(100);
 constexpr int rounds = 5;  // of questions before it is decided; counted, since this process may stand still
 constexpr Duration others_start_within = seconds(10);  // after a loss of power
 constexpr Duration withdraw_interval = milliseconds(500);
-constexpr int leases_to_meet = 5;  // until it is decided between kin that can talk again
+constexpr Duration slow_command_max = seconds(10);  // the default of swim.core-stall-limit-ms
+constexpr int leases_to_meet = 5;                   // until it is decided between kin that can talk again
 
 enum Fitness : std::uint8_t { unfit, loaded, in_sync, primary };
 
@@ -56,14 +58,24 @@ std::optional<ShardId> first_of(const Machine& m, Kin kind, const Holds& holds) 
   return first;
 }
 
-// The shard has served since the last input, however long a command has kept this thread busy.
-bool served_throughout(const Machine& m) { return m.leased() && m.substitute.lapses == m.lease.lapses; }
+// A slow command may cost the lease, because the voters change when the partition heals. That does not undo the service before it.
+Instant last_service(const Machine& m) {
+  const auto& s = m.substitute;
+  return s.served_while_split && m.now <= s.served_at + slow_command_max ? m.now : s.served_at;
+}
+
+bool may_be_split(const Machine& m) {
+  const auto& own = m.view.own_shard();
+  return m.takeovers.lineage.has_heirs(own) ||
+         std::ranges::any_of(m.view.members_of(own),
+                             [&](const NodeId& node) { return !m.view.is_alive(node); });
+}
 
 // A failover takes a moment without a lease, which is forgiven.
 void note_service(Machine& m) {
   auto& s = m.substitute;
-  if (served_throughout(m)) s.served_at = m.now;
-  s.lapses.reset();
+  s.served_at = last_service(m);
+  s.served_while_split = false;
   if (!m.leased()) {
     s.leaseless_since = std::min(s.leaseless_since, m.now);
     return;
@@ -73,7 +85,7 @@ void note_service(Machine& m) {
   if (!named || !m.view.is_alive(named->node)) return;
   if (m.now > s.served_at + m.settings.lease_ttl * 2) s.served_since = m.now;
   s.served_at = m.now;
-  s.lapses = m.lease.lapses;
+  s.served_while_split = may_be_split(m) && VSWIM_RULE(slow_command_serves);
 }
 
 // While an ancestor has a primary it either wins over all substitutes or comes to one: rivals wait for that.
@@ -162,7 +174,7 @@ std::uint64_t fitness_to_substitute(const Machine& m) {
 bool went_on(const Machine& m) {
   const auto& s = m.substitute;
   const auto ttl = m.settings.lease_ttl;
-  const Instant served_at = served_throughout(m) ? m.now : s.served_at;
+  const Instant served_at = last_service(m);
   return m.now <= served_at + ttl * 2 && served_at >= s.served_since + ttl;
 }
 

@@ -1,0 +1,161 @@
+#!/usr/bin/python3
+"""Restarts, shutdowns and healed partitions never replace the newest copy of a shard's data with an older one."""
+import contextlib
+import os
+import shutil
+import signal
+
+import pytest
+
+from clusters import survives_a_loss
+from harness import Cluster, Server, check, equal, load_keys, main, missing_keys, wait_until
+from network import Network
+from sets import DataSet
+
+pytestmark = pytest.mark.module_only("natively, a primary that restarts overwrites its replicas")
+
+DUMPS = {"save": "3600 1"}
+APPEND_ONLY = {"appendonly": "yes", "appendfsync": "always"}
+
+
+def write(data, *command):
+    primary = data.primary()
+    wait_until(lambda: primary.call(*command), f"{primary} accepts {command[0]}")
+    data.wait_replicated()
+
+
+def shut_down(server):
+    server.terminate()
+    equal(server.wait_exit(90), 0, f"exit code of {server}")
+
+
+def fail_over(data, replica):
+    replica.call("SWIM.CLUSTER", "FAILOVER")
+    wait_until(lambda: replica.role() == "master", f"{replica} is promoted")
+    data.wait_whole()
+
+
+def restart(cluster, data):
+    cluster.kill()
+    cluster.start()
+    data.wait_whole()
+
+
+@pytest.mark.also_on("8")
+@pytest.mark.parametrize("promoted_after_dump", [False, True])
+def test_a_replica_with_a_newer_dump_takes_over(promoted_after_dump):
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=DUMPS, of=cluster.servers).start()
+        write(data, "SET", "key", "old")
+        cluster.save()
+        if promoted_after_dump:  # The two dumps then belong to different replication histories.
+            fail_over(data, *data.replicas())
+        write(data, "SET", "key", "new")
+        shut_down(*data.replicas())
+        restart(cluster, data)
+        equal([server.call("GET", "key") for server in data.servers], ["new", "new"], "values after the restart")
+
+
+@pytest.mark.also_on("8")
+def test_a_primary_whose_append_only_file_was_never_rewritten_gives_way():
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, config=APPEND_ONLY | {"aof-use-rdb-preamble": "no"}, of=cluster.servers).start()
+        cluster.wait_on_disk()
+        write(data, "SET", "key", "old")
+        stale = data.replicas()[0]
+        shut_down(stale)
+        write(data, "SET", "key", "newer")
+        stale.config["rdb-key-save-delay"] = 600_000_000  # The rewrite after its full sync does not finish.
+        data.start()
+        fail_over(data, stale)
+        write(data, "SET", "key", "newest")
+        cluster.kill()
+        os.killpg(stale.pid, signal.SIGKILL)  # The child that rewrites the file is still there.
+        del stale.config["rdb-key-save-delay"]
+        restart(cluster, data)
+        equal([server.call("GET", "key") for server in data.servers], ["newest"] * 3, "values after the restart")
+
+
+@pytest.mark.parametrize("files", [DUMPS, APPEND_ONLY], ids=["dumps", "append_only"])
+def test_consumed_jobs_do_not_come_back(files):
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, config=files, of=cluster.servers).start()
+        if files is APPEND_ONLY:
+            cluster.wait_on_disk()
+        primary, (early, late) = data.primary(), data.replicas()
+        write(data, "RPUSH", "jobs", "a", "b")
+        shut_down(early)
+        write(data, "LPOP", "jobs", 2)
+        shut_down(late)
+        shut_down(primary)
+        restart(cluster, data)
+        equal([server.call("LLEN", "jobs") for server in data.servers], [0] * 3, "jobs after the restart")
+
+
+@pytest.mark.parametrize("holder", range(3))
+def test_a_set_forms_around_a_dump_that_has_only_functions(holder):
+    data = DataSet(3, 0)
+    plain = Server(data.folder, "plain", native=True, config={"cluster-enabled": "no"}).start()
+    plain.call("FUNCTION", "LOAD", "#!lua name=library\nredis.register_function('one', function() return 1 end)")
+    plain.call("SAVE")
+    shutil.copy(plain.folder / "dump.rdb", data.servers[holder].folder)
+    equal(data.start().primary().call("FCALL", "one", 0), 1, "FCALL")
+
+
+@pytest.fixture
+def cluster_that_rebalances():
+    cluster = Cluster(4, config={"swim.shards": 2, "swim.replicas": 1, "swim.rebalance": "yes"})
+    for server in cluster:
+        server.config["swim.seeds"] = f"{cluster[0].host}:{cluster[0].port}"
+    cluster.start()
+    wait_until(lambda: len(cluster.shards()) == 2 and all(map(survives_a_loss, cluster)), "two shards with replicas", 90)
+    cluster.wait_ok()
+    return cluster
+
+
+def test_a_primary_that_is_stopped_waits_for_its_syncing_replica(cluster_that_rebalances):
+    cluster = cluster_that_rebalances
+    keys = load_keys(cluster.addresses, 100)
+    primary, (replica,), slots = cluster.shards()[0]
+    primary.call("CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
+    shut_down(replica)
+    replica.start()
+    wait_until(lambda: primary.fields("INFO", "persistence")["rdb_bgsave_in_progress"] == "1", "the full sync has begun")
+    primary.terminate()
+    wait_until(lambda: "a replica is still syncing" in primary.log(), "the primary postpones its shutdown")
+    keys |= load_keys(cluster.addresses, 100, name="meanwhile")
+    check(primary.alive(), "the primary did not wait")
+    primary.call("CONFIG", "SET", "rdb-key-save-delay", 0)
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")  # The next attempt to sync is fast.
+    equal(primary.wait_exit(90), 0, "exit code")
+    wait_until(lambda: cluster.shard_of(slots[0])[::2] == (replica, slots), "the replica has all slots of its shard")
+    equal(missing_keys([server.address for server in cluster.running()], keys), [], "lost keys")
+
+
+def test_a_shutdown_never_leaves_fewer_shards_than_configured(cluster_that_rebalances):
+    (primary, (replica,), _), (other, _, slots) = cluster_that_rebalances.shards()
+    shut_down(replica)
+    shut_down(primary)
+    equal(other.nodes()[other.id()].slots(), slots, "slots of the other shard")
+
+
+@pytest.mark.namespaces
+def test_a_slow_command_does_not_make_the_majority_give_way():
+    with Network(3, trace=False) as network:
+        data = DataSet(2, 1, config={"swim.serve-without-majority": "yes"}, of=network.servers).start()
+        primary, (replica,) = data.primary(), data.replicas()
+        write(data, "SET", "key", "old")
+        network.isolate(replica)
+        wait_until(lambda: replica.role() == "master", f"{replica} substitutes for the shard", 60)
+        wait_until(lambda: primary.call("SET", "key", "new"), "the majority accepts a write")
+        busy = primary.connect(timeout_s=60)
+        busy.send(("DEBUG", "SLEEP", 5))
+        network.heal()
+        with contextlib.suppress(OSError):  # It is disconnected if the lease has lapsed.
+            busy.read()
+        wait_until(lambda: any(s.replication().get("master_link_status") == "up" for s in data.servers), "one side follows", 60)
+        equal(data.primary().call("GET", "key"), "new", "the majority's write")
+
+
+if __name__ == "__main__":
+    main()
