@@ -10,7 +10,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tools/testing"))
 
 import outcomes  # noqa: E402
-from command_line import parse  # noqa: E402
+from command_line import parse, rerun_arguments  # noqa: E402
 
 SERVER_TESTS = """
 import pytest
@@ -82,3 +82,12 @@ def test_a_misspelt_argument_is_refused(word, capsys):
     with pytest.raises(SystemExit):
         parse([word])
     assert word in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("arguments, failed, expected", [
+    ("--ci", "servers: cluster.set_9.1::test_it[a: b]", "--ci servers -R ^(cluster.set_9.1)$"),
+    ("--quick", "unit: the build", "unit simulator house"),
+    ("unit -R unit_core", "unit: the build", "unit -R unit_core"),
+])
+def test_a_rerun_keeps_the_tier_and_repeats_what_a_failed_build_prevented(arguments, failed, expected):
+    assert rerun_arguments(parse(arguments.split()), [failed]) == expected.split()

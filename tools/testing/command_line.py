@@ -65,6 +65,15 @@ def separate(words: list[str]) -> tuple[list[str], list[str]]:
     return options, others
 
 
+def rerun_arguments(request: Request, failed: list[str]) -> list[str]:
+    """Repeats the entries that failed, in the same tier. If a part failed as a whole, it repeats the whole request."""
+    tier = [] if request.tier == "default" else [f"--{request.tier}"]
+    parts, entries = zip(*sorted({tuple(re.split(": |::", name)[:2]) for name in failed}))
+    if {"the build", "ctest"} & set(entries):
+        return [*tier, *(part.name for part in request.parts), *request.ctest_options]
+    return [*tier, *parts, "-R", f"^({'|'.join(entries)})$"]
+
+
 def make_parser() -> argparse.ArgumentParser:
     table = "\n".join(f"  {part.name:14}{part.tier or 'none':9}{part.description}" for part in PARTS)
     parser = argparse.ArgumentParser(
@@ -87,7 +96,7 @@ def parse(arguments: list[str], in_ci: bool = False) -> Request:
     if options.rerun_failed:
         if not RERUN.exists():
             parser.error("no test failed in the last run")
-        rest += json.loads(RERUN.read_text())
+        options, rest = parser.parse_known_args([*arguments, *json.loads(RERUN.read_text())])
     ctest_options, names = separate(rest)
     for name in set(names) - {part.name for part in PARTS}:
         parser.error(f"unknown option or part '{name}'; the parts are: {', '.join(part.name for part in PARTS)}")

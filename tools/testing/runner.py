@@ -5,7 +5,6 @@ import functools
 import json
 import os
 import pathlib
-import re
 import shutil
 import signal
 import subprocess
@@ -14,7 +13,7 @@ import time
 import typing
 
 import outcomes
-from command_line import RERUN, Request, parse
+from command_line import RERUN, Request, parse, rerun_arguments
 from outcomes import Outcome
 from parts import Part
 
@@ -98,12 +97,11 @@ def run_parts(request: Request) -> typing.Iterator[Outcome]:
             yield from (outcome._replace(name=f"{part.name}: {outcome.name}") for outcome in found)
 
 
-def remember_failures(found: list[Outcome]) -> None:
+def remember_failures(request: Request, found: list[Outcome]) -> None:
     """The record that ctest keeps would cover only the last part."""
     RERUN.unlink(missing_ok=True)
-    if failed := {tuple(re.split(": |::", outcome.name)[:2]) for outcome in found if outcome.status == "failed"}:
-        parts, entries = zip(*failed)
-        RERUN.write_text(json.dumps([*parts, "-R", f"^({'|'.join(entries)})$"]))
+    if failed := [outcome.name for outcome in found if outcome.status == "failed"]:
+        RERUN.write_text(json.dumps(rerun_arguments(request, failed)))
 
 
 def run(request: Request) -> list[Outcome]:
@@ -125,7 +123,7 @@ def run(request: Request) -> list[Outcome]:
         return [Outcome(" ".join(request.ctest_options), "failed", "no test matches")]
     if request.tier != "default":
         found = outcomes.reject_undeclared_skips(found)
-    remember_failures(found)
+    remember_failures(request, found)
     return found
 
 
