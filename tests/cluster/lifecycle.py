@@ -1,0 +1,223 @@
+#!/usr/bin/python3
+"""The lifecycle fuzzer: an operator stops, kills, restarts and rearranges real servers while clients write.
+
+A seed draws a script (lifecycle_script.py) and a server version. lifecycle_oracle.py says which losses of data are findings.
+Further findings are two primaries for one slot, a server that ends by itself, and a slot that stays unserved although every
+server is back with its disk. The timing of real servers never repeats, so a script may not fail every time.
+"""
+import argparse
+import contextlib
+import itertools
+import pathlib
+import random
+import shutil
+import sys
+import tempfile
+import time
+
+from harness import VERSION, end_servers, say, wait_until
+from history import now
+from judge import DONE, Finding, done
+from judge_clients import Crowd, Subject, Worker
+from lifecycle_copies import Copies
+from lifecycle_operator import Operator, attempt, is_primary
+from lifecycle_oracle import judge_jobs
+from lifecycle_script import draw, parse, shrink
+from resp import RespError
+from tiers import PRESENT
+
+SLOTS = (1000, 7000, 10000, 15000)
+RECOVERY_LIMIT_S = 40
+
+
+class Jobs(Subject):
+    kind = "jobs"
+    LOOK = "#!lua\nreturn redis.call('SMEMBERS', KEYS[1])"  # It is declared to write, so that only a primary runs it.
+
+    def __init__(self, slot):
+        super().__init__("lifecycle", slot)
+        self.added, self.draining = 0, False
+
+    def step(self, worker):
+        look = self.do(worker, "look", None, ["EVAL", self.LOOK, 1, self.key], result=lambda replies: set(map(int, replies[0])))
+        if look.outcome != DONE:
+            return
+        if look.result and (self.draining or worker.rng.random() < 0.1):
+            jobs = frozenset(look.result if self.draining else [min(look.result)])
+            self.do(worker, "remove", jobs, ["SREM", self.key, *jobs])
+        elif not self.draining:
+            self.added += 1
+            self.do(worker, "add", self.added, ["SADD", self.key, self.added])
+
+    def looks_since(self, moment):
+        return [look for look in done(self.operations, "look") if look.sent > moment]
+
+
+class Clients:
+    """One client for each subject."""
+
+    def __init__(self):
+        self.subjects = [Jobs(slot) for slot in SLOTS]
+        self.workers = [Worker(slot, [], None, random.Random(slot), "as set") for slot in SLOTS]
+        self.crowds = [Crowd([subject], [worker]) for subject, worker in zip(self.subjects, self.workers)]
+
+    def use(self, addresses):
+        for worker in self.workers:
+            worker.addresses = addresses
+
+    def all_see(self, condition, limit_s):
+        since = now()
+        with contextlib.suppress(AssertionError):
+            return wait_until(lambda: all(any(map(condition, s.looks_since(since))) for s in self.subjects), "looks", limit_s)
+
+    def drain(self):
+        for subject in self.subjects:
+            subject.draining = True
+        return self.all_see(lambda look: not look.result, 2)
+
+    def resume(self):
+        for subject in self.subjects:
+            subject.draining = False
+
+
+def serves(server, key):
+    """Its replication id if it accepts a write to this key. The id changes whenever a server is promoted."""
+    with contextlib.suppress(OSError, RespError), contextlib.closing(server.connect(timeout_s=1)) as client:
+        client.call("CLIENT", "CAPA", "unconfirmed-writes")
+        client.call("SREM", key, "none")
+        return next(line for line in client.call("INFO", "replication").split() if line.startswith("master_replid:"))
+
+
+def two_primaries(servers, key):
+    """One server accepts writes both before and after another one does."""
+    for one, other in itertools.combinations(servers, 2):
+        if (history := serves(one, key)) and serves(other, key) and serves(one, key) == history:
+            yield Finding("two_primaries", f"{one} and {other} both serve {key}", [])
+
+
+def is_formed(operator):
+    replicas = [s for s in operator.servers if s not in operator.arbiters and not is_primary(s)]
+    wanted = operator.deployment.data_servers() - max(operator.deployment.shards, 1)
+    linked = len(replicas) == wanted and all(s.replication().get("master_link_status") == "up" for s in replicas)
+    protected = all("swim_automatic_failover:yes" in s.call(operator.cluster, "INFO") for s in replicas)
+    return linked and (protected or len(operator.servers) < 3)
+
+
+class Run:
+    def __init__(self, script, version):
+        self.script, self.clients, self.findings, self.events = script, Clients(), [], []
+        self.keys = [subject.key for subject in self.clients.subjects]
+        self.operator = Operator(script.deployment, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))
+
+    def watch(self, seconds):
+        end = now() + seconds
+        while True:
+            primaries = [server for server in self.operator.running() if is_primary(server)]
+            self.findings += two_primaries(primaries, random.choice(self.keys))
+            if now() >= end:
+                return
+            time.sleep(min(0.2, max(end - now(), 0)))
+
+    def perform(self, name, *arguments):
+        began = now()
+        chosen = self.watch(float(*arguments)) if name == "wait" else self.operator.perform(name, *arguments)
+        self.events.append((began, " ".join([name, *arguments, f"({chosen})" if chosen else ""])))
+
+    def play(self):
+        self.operator.start_all()
+        wait_until(lambda: is_formed(self.operator), "the deployment has formed", 120, every_s=0.2)
+        for crowd in self.clients.crowds:
+            crowd.start()
+        try:
+            wait_until(lambda: all(done(s.operations, "add") for s in self.clients.subjects), "the first writes", 60)
+            for action in self.script.actions:
+                self.perform(*action)
+            self.perform("repair")
+            served = self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S)
+            self.watch(1)
+        finally:
+            for crowd in self.clients.crowds:
+                crowd.stop()
+        if not served and not self.operator.lost_a_disk:
+            status = "\n".join(attempt(self.operator.servers[-1], "SWIM.STATUS") or [])
+            self.findings.append(Finding("outage", f"a slot is not served after {RECOVERY_LIMIT_S} s:\n{status}", []))
+
+    def judge(self):
+        confirmed = self.script.deployment.confirmed == "yes"
+        for subject in self.clients.subjects:
+            self.findings += judge_jobs(subject.key, subject.operations, self.operator.losses, confirmed)
+        self.findings += [Finding("unexpected_reply", str(f), []) for crowd in self.clients.crowds for f in crowd.failures]
+        for server in self.operator.servers + self.operator.retired:
+            if "BUG REPORT START" in server.log():
+                self.findings.append(Finding("crash", f"{server} has crashed", []))
+
+    def report(self):
+        finding = self.findings[0]
+        lines = self.events + [(o.sent, f"  {o.kind} {o.value or ''} at port {o.server[1]}") for o in finding.operations]
+        clock = time.time() - now()
+        stamped = [f"  {time.strftime('%T', time.localtime(clock + at))}.{(clock + at) % 1 * 1000:03.0f} {text}"
+                   for at, text in sorted(lines)]
+        return "\n".join([f"{finding.rule}: {finding.what}", *stamped])
+
+    def keep_logs(self):
+        folder = pathlib.Path(tempfile.mkdtemp(prefix="vswim-lifecycle-"))
+        for server in self.operator.servers + self.operator.retired:
+            (folder / f"{server.name}-{server.port}.log").write_text(server.log())
+        (folder / "script.txt").write_text(str(self.script))
+        (folder / "finding.txt").write_text(self.report())
+        return folder
+
+
+def run(script, version=VERSION):
+    played = Run(script, version)
+    try:
+        played.play()
+        played.judge()
+        if played.findings:
+            played.kept = played.keep_logs()
+    finally:
+        for server in played.operator.running():
+            played.operator.fail_save(server)
+        end_servers()
+        shutil.rmtree(played.operator.folder)
+    return played
+
+
+def shrunk(failed, version):
+    def still_fails(script):
+        again = run(script, version)
+        if again.findings:
+            shutil.rmtree(again.kept)
+        return any(finding.rule == failed.findings[0].rule for finding in again.findings)
+
+    return shrink(failed.script, still_fails)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30), help="the first seed; the default is random")
+    parser.add_argument("--minutes", type=float, default=0, help="go on with further seeds for so long")
+    parser.add_argument("--play", type=pathlib.Path, metavar="FILE", help="run this script instead of drawing one")
+    parser.add_argument("--server", choices=sorted(PRESENT), help="use this version instead of drawing one")
+    parser.add_argument("--shrink", action="store_true", help="shorten each script that fails, which takes many runs")
+    options = parser.parse_args()
+    try:
+        given = options.play and parse(options.play.read_text(encoding="utf-8-sig"))
+    except (OSError, ValueError) as problem:
+        parser.error(f"{options.play}: {problem}")
+    end, failures = time.monotonic() + 60 * options.minutes, 0
+    for seed in itertools.count(options.seed):
+        version = options.server or random.Random(seed).choice(sorted(PRESENT))
+        played = run(given or draw(seed), version)
+        verdict = f"FOUND {played.report()}\n  The script and the logs are in {played.kept}." if played.findings else "ok"
+        say(f"seed {seed} on {version}, {str(played.script).splitlines()[0]}: {verdict}")
+        if played.findings and options.shrink:
+            say(f"the shortest script that failed:\n{shrunk(played, version)}")
+        failures += bool(played.findings)
+        if time.monotonic() >= end:
+            say(f"{failures} of {seed - options.seed + 1} runs had a finding")
+            return int(failures > 0)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,235 @@
+"""The actions of a lifecycle script, on real servers. None waits for a healthy cluster, and one without a target does nothing."""
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import time
+
+from expect import wait_until
+from lifecycle_oracle import Loss
+from lifecycle_script import SERVERS_MAX
+from processes import new_folder, take_port
+from resp import RespError, slot_of
+from servers import Server
+
+GRACE_PERIOD_S = 10  # An orchestrator kills a server that takes longer to shut down.
+SLOW_SAVE_US = 1_000_000  # for each key
+
+
+def attempt(server, *command):
+    """The reply, or None after an error."""
+    with contextlib.suppress(OSError, RespError):
+        return server.call(*command)
+
+
+def is_primary(server):
+    return (attempt(server, "ROLE") or [None])[0] == "master"
+
+
+def kill_children(server):
+    """Its saves and rewrites end with it, as they do in a container."""
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(server.pid, signal.SIGKILL)
+
+
+class Operator:
+    def __init__(self, deployment, version, clients, copies):
+        self.deployment, self.version, self.clients, self.copies = deployment, version, clients, copies
+        self.folder, self.servers, self.retired, self.losses = new_folder(), [], [], []
+        self.cluster, self.lost_a_disk = deployment.cluster_command(), False
+        self.arbiters = [self.new_server({"swim.arbiter": "yes"}) for _ in range(deployment.arbiters)]
+        for _ in range(deployment.data_servers()):
+            self.new_server()
+        self.publish_addresses()
+
+    def new_server(self, more=None):
+        name, config = f"n{len(self.servers) + len(self.retired)}", self.deployment.config() | (more or {})
+        self.servers.append(Server(self.folder, name, config=config, version=self.version, native=False))
+        return self.servers[-1]
+
+    def publish_addresses(self):
+        for server in self.servers:
+            server.config["swim.seeds"] = ",".join(f"{s.host}:{s.port}" for s in self.servers)
+        self.clients.use([server.address for server in self.servers if server not in self.arbiters])
+
+    def running(self):
+        return [server for server in self.servers if server.alive()]
+
+    def perform(self, name, *arguments):
+        """Returns the server that was chosen, if the action has a target."""
+        if len(arguments) < 2:
+            return getattr(self, name)(*map(int, arguments))
+        kind, number = arguments
+        chosen = [s for s in self.running() if kind == "any" or (s not in self.arbiters and is_primary(s) == (kind == "primary"))]
+        if chosen:
+            getattr(self, name)(server := chosen[int(number) % len(chosen)])
+            return server
+
+    def take_down(self, servers, how, starting=()):
+        """Every action that destroys a copy goes through here, so that the oracle knows what has survived."""
+        before = self.copies.survey(self.servers)
+        how(servers)
+        self.losses.append(Loss(before, self.copies.survey(self.servers, starting)))
+        self.launch(starting)
+
+    def launch(self, servers):
+        for server in servers:
+            server.start(wait=False)
+        for server in servers:
+            server.wait_for_ping()
+
+    # -- ways to end servers
+
+    def ended(self, servers):
+        for server in servers:
+            saved = server.wait_exit() == 0 and self.deployment.files != "none"
+            self.copies.note_end(server, saved)
+
+    def by_sigterm(self, servers):
+        for server in servers:
+            server.terminate()
+        deadline = time.monotonic() + GRACE_PERIOD_S
+        while any(server.alive() for server in servers) and time.monotonic() < deadline:
+            time.sleep(0.01)
+        self.by_sigkill(servers)
+
+    def by_sigkill(self, servers):
+        for server in servers:
+            kill_children(server)
+        self.ended(servers)
+
+    def with_machine(self, servers):
+        for server in servers:
+            server.kill_keeper()
+            server.stop()
+        self.by_sigkill(servers)
+
+    def with_disk(self, servers):
+        self.with_machine(servers)
+        self.lost_a_disk = True
+        for server in servers:
+            for path in set(server.folder.iterdir()) - {server.log_path}:
+                shutil.rmtree(path) if path.is_dir() else path.unlink()
+            self.copies.note_wiped(server)
+
+    # -- actions on one server
+
+    def stop(self, server):
+        self.take_down([server], self.by_sigterm)
+
+    def kill(self, server):
+        self.take_down([server], self.by_sigkill)
+
+    def lose(self, server):
+        self.take_down([server], self.with_machine)
+
+    def restart(self, server):
+        self.take_down([server], self.by_sigkill, starting=[server])
+
+    def wipe(self, server):
+        self.take_down([server], self.with_disk, starting=[server])
+
+    def readdress(self, server):
+        self.stop(server)
+        server.port = take_port()
+        self.publish_addresses()
+        self.launch([server])
+
+    def remove(self, server):
+        if len(self.servers) - len(self.arbiters) < 2 and server not in self.arbiters:
+            return
+        self.stop(server)
+        self.take_down([], lambda _: self.retire(server))
+
+    def retire(self, server):
+        self.lost_a_disk = True
+        self.servers.remove(server)
+        self.retired.append(server)
+        self.arbiters = [arbiter for arbiter in self.arbiters if arbiter is not server]
+        self.publish_addresses()
+
+    def forget(self, server):
+        node = attempt(server, self.cluster, "MYID")
+        self.remove(server)
+        for other in self.running()[:1] if node and server in self.retired else ():
+            attempt(other, self.cluster, "FORGET", node)
+
+    def failover(self, server):
+        attempt(server, self.cluster, "FAILOVER")
+
+    def save(self, server):
+        attempt(server, "BGSAVE")
+
+    def rewrite(self, server):
+        attempt(server, "BGREWRITEAOF")
+
+    def slow_saves(self, server):
+        """This also slows down its rewrites and the full syncs that it sends, and lasts through restarts."""
+        server.config["rdb-key-save-delay"] = SLOW_SAVE_US
+        attempt(server, "CONFIG", "SET", "rdb-key-save-delay", SLOW_SAVE_US)
+
+    def fail_save(self, server):
+        with contextlib.suppress(OSError):
+            for child in pathlib.Path(f"/proc/{server.pid}/task/{server.pid}/children").read_text().split():
+                if not pathlib.Path(f"/proc/{child}/comm").read_text().startswith("swim"):
+                    os.kill(int(child), signal.SIGKILL)
+
+    def disconnect(self, server):
+        attempt(server, "CLIENT", "KILL", "TYPE", "REPLICA" if is_primary(server) else "MASTER")
+
+    # -- other actions
+
+    def start(self, number):
+        if down := [server for server in self.servers if not server.alive()]:
+            self.launch([down[number % len(down)]])
+
+    def start_all(self):
+        self.launch([server for server in self.servers if not server.alive()])
+
+    def stop_all(self):
+        self.take_down(self.running(), self.by_sigterm)
+
+    def power_cycle(self):
+        self.take_down(self.running(), self.with_machine, starting=self.servers)
+
+    def rolling_restart(self):
+        for server in self.running():
+            self.take_down([server], self.by_sigterm, starting=[server])
+
+    def add(self):
+        if len(self.servers) < SERVERS_MAX:
+            server = self.new_server()
+            self.publish_addresses()
+            self.launch([server])
+
+    def migrate(self, number):
+        """Moves one subject's slot to the next primary, so that repeating the action brings it back."""
+        slot = slot_of(self.copies.keys[number % len(self.copies.keys)])
+        primaries = [server for server in self.running() if is_primary(server)] if self.deployment.shards else []
+        for source, target in zip(primaries, primaries[1:] + primaries[:1]):
+            if attempt(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", attempt(target, "CLUSTER", "MYID")):
+                return
+
+    def drain(self):
+        """The clients remove all jobs and add no more, so that the servers have no keys."""
+        filled = [server for server in self.running() if attempt(server, "DBSIZE")]
+        if not self.clients.drain():
+            return
+        for server in filled:
+            with contextlib.suppress(AssertionError):
+                wait_until(lambda: attempt(server, "DBSIZE") == 0, f"{server} is empty", 1)
+                self.copies.note_drained(server)
+
+    def write(self):
+        self.clients.resume()
+
+    def repair(self):
+        """Ends what the script has left broken. A server refuses writes until a failed save has succeeded."""
+        for server in self.servers:
+            if server.config.pop("rdb-key-save-delay", None):
+                attempt(server, "CONFIG", "SET", "rdb-key-save-delay", 0)
+        self.start_all()
+        for server in self.servers:
+            if "rdb_last_bgsave_status:err" in (attempt(server, "INFO", "persistence") or ""):
+                attempt(server, "BGSAVE", "SCHEDULE")

@@ -1,0 +1,125 @@
+"""A script of the lifecycle fuzzer: a deployment and what an operator does to it. This file draws, reads and shrinks scripts.
+
+The first line describes the deployment, and each further line is an action of lifecycle_operator.py:
+
+  shards=0 replicas=1 arbiters=1 files=dumps confirmed=yes rebalance=no     shards=0 is one data set
+  stop replica 0                                                           the number chooses among the servers of that kind
+  wait 0.5
+"""
+import dataclasses
+import random
+
+FILES = {
+    "none": {},
+    "dumps": {"save": "3600 1"},
+    "everysec": {"appendonly": "yes", "appendfsync": "everysec"},
+    "always": {"appendonly": "yes", "appendfsync": "always"},
+}
+SERVERS_MAX = 7
+TARGETS = ("primary", "replica", "any")
+# The actions, by their arguments, with their weights.
+WITH_TARGET = {
+    "stop": 5, "kill": 4, "lose": 3, "restart": 3, "wipe": 1, "readdress": 1, "remove": 0.5, "forget": 0.5, "failover": 4,
+    "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
+}  # fmt: skip
+WITH_NUMBER = {"start": 6, "migrate": 3}
+PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2}
+
+
+@dataclasses.dataclass(frozen=True)
+class Deployment:
+    shards: int = 0
+    replicas: int = 1
+    arbiters: int = 0
+    files: str = "none"
+    confirmed: str = "no"
+    rebalance: str = "no"
+
+    def data_servers(self):
+        return max(self.shards, 1) * (1 + self.replicas)
+
+    def cluster_command(self):
+        return "CLUSTER" if self.shards else "SWIM.CLUSTER"
+
+    def config(self):
+        config = FILES[self.files] | {"swim.min-sync-replicas": int(self.confirmed == "yes")}
+        if not self.shards:
+            return config | {"swim.slots": "no"}
+        return config | {
+            "swim.shards": self.shards, "swim.replicas": self.replicas, "swim.rebalance": self.rebalance,
+            "cluster-require-full-coverage": "no",
+        }  # fmt: skip
+
+
+@dataclasses.dataclass(frozen=True)
+class Script:
+    deployment: Deployment
+    actions: tuple  # of tuples of words
+
+    def __str__(self):
+        head = " ".join(f"{name}={value}" for name, value in dataclasses.asdict(self.deployment).items())
+        return "".join(f"{line}\n" for line in [head, *map(" ".join, self.actions)])
+
+
+def is_action(name, *arguments):
+    if name in WITH_TARGET:
+        return len(arguments) == 2 and arguments[0] in TARGETS and arguments[1].isdigit()
+    if name in WITH_NUMBER:
+        return len(arguments) == 1 and arguments[0].isdigit()
+    if name == "wait":
+        return len(arguments) == 1 and arguments[0].replace(".", "", 1).isdigit()
+    return name in PLAIN and not arguments
+
+
+def parse(text):
+    lines = [tuple(words) for line in text.splitlines() if (words := line.partition("#")[0].split())]
+    if not lines:
+        raise ValueError("the script is empty")
+    settings, choices = {}, {"files": FILES, "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
+    for word in lines[0]:
+        name, _, value = word.partition("=")
+        if name in ("shards", "replicas", "arbiters") and value.isdigit():
+            settings[name] = int(value)
+        elif value in choices.get(name, ()):
+            settings[name] = value
+        else:
+            raise ValueError(f"not a setting of a deployment: {word}")
+    for action in lines[1:]:
+        if not is_action(*action):
+            raise ValueError(f"not an action: {' '.join(action)}")
+    return Script(Deployment(**settings), tuple(lines[1:]))
+
+
+def draw(seed):
+    rng = random.Random(seed)
+    shards = rng.choice((0, 0, 0, 1, 2, 3))
+    deployment = Deployment(
+        shards=shards,
+        replicas=rng.randint(1, min(3, SERVERS_MAX // max(shards, 1) - 1)),
+        arbiters=0 if shards else rng.randint(0, 1),
+        files=rng.choice(("none", "dumps", "dumps", "everysec", "always", "always")),
+        confirmed=rng.choice(("yes", "no")),
+        rebalance=rng.choice(("yes", "no")) if shards else "no",
+    )
+    weights, actions = WITH_TARGET | WITH_NUMBER | PLAIN, []
+    for name in rng.choices(list(weights), list(weights.values()), k=rng.randint(6, 14)):
+        target = [rng.choice(TARGETS)] if name in WITH_TARGET else []
+        number = [] if name in PLAIN else [str(rng.randrange(SERVERS_MAX))]
+        actions.append((name, *target, *number))
+        if seconds := rng.choice((0, 0, 0.1, 0.5, 2, 4)):
+            actions.append(("wait", str(seconds)))
+    return Script(deployment, tuple(actions))
+
+
+def shrink(script, still_fails):
+    """Removes ever shorter runs of actions for as long as the script still fails."""
+    actions, size = script.actions, len(script.actions)
+    while size := size // 2:
+        at = 0
+        while at < len(actions):
+            shorter = actions[:at] + actions[at + size:]
+            if still_fails(Script(script.deployment, shorter)):
+                actions = shorter
+            else:
+                at += size
+    return Script(script.deployment, actions)

@@ -1,0 +1,105 @@
+#!/usr/bin/python3
+"""The lifecycle fuzzer (lifecycle.py): its oracle on made-up histories, its scripts, and runs on real servers."""
+import pytest
+
+from harness import check, equal, main
+from judge import DONE, UNKNOWN, Operation
+from lifecycle import run
+from lifecycle_oracle import Copy, Loss, Survey, judge_jobs
+from lifecycle_script import draw, parse, shrink
+from rounds import SEED
+
+pytestmark = pytest.mark.module_only("the deployments form themselves")
+
+PINNED = {
+    "newer_dump": """
+        shards=0 replicas=1 arbiters=1 files=dumps confirmed=yes
+        save primary 0
+        wait 1
+        stop replica 0
+        power_cycle""",
+    "consumed_jobs": """
+        shards=0 replicas=2 files=always confirmed=no
+        wait 2
+        stop replica 0
+        drain
+        stop replica 0
+        stop primary 0
+        power_cycle""",
+}
+
+
+def operation(kind, value, at, result=None, outcome=DONE):
+    return Operation(kind, value, result, outcome, at, at + 0.1, "client", "primary")
+
+
+def copy(jobs, running=True, shard="own", drained=0):
+    return Copy({"primary"} if shard == "own" else set(), shard, running, {"key": jobs}, drained)
+
+
+def loss(before, *after):
+    return Loss(Survey(5, 5.1, [copy(before)]), Survey(6, 6.1, [copy(set()), *after]))
+
+
+def rules(operations, losses, confirmed):
+    return [finding.rule for finding in judge_jobs("key", operations, losses, confirmed)]
+
+
+@pytest.mark.parametrize("losses, confirmed, expected", [
+    ([], True, ["confirmed_change_undone"]),
+    ([loss({1})], True, []),
+    ([loss(set())], True, ["confirmed_change_undone"]),
+    ([loss({1}, copy({1}, running=False))], True, ["confirmed_change_undone"]),
+    ([loss({1}, copy({1}, running=False))], False, []),
+    ([loss({1}, copy({1}))], False, ["older_copy_won"]),
+    ([loss({1}, copy({1}, shard="former owner"))], True, []),
+])
+def test_only_the_loss_of_every_copy_excuses_a_missing_job(losses, confirmed, expected):
+    equal(rules([operation("add", 1, 1), operation("look", None, 9, set())], losses, confirmed), expected, "findings")
+
+
+@pytest.mark.parametrize("survivor, expected", [
+    (copy(set()), []),
+    (copy(set(), drained=3), ["confirmed_change_undone"]),
+    (copy({2}), ["confirmed_change_undone"]),
+])
+def test_a_removed_job_stays_away_while_a_later_copy_survives(survivor, expected):
+    changes = [operation("add", 1, 1), operation("remove", {1}, 2), operation("add", 2, 4, outcome=UNKNOWN)]
+    equal(rules([*changes, operation("look", None, 9, {1})], [loss(set(), survivor)], True), expected, "findings")
+
+
+def test_a_script_can_be_read_back():
+    for seed in range(200):
+        equal(parse(str(draw(seed))), draw(seed), f"the script of seed {seed}")
+
+
+@pytest.mark.parametrize("text", ["", "files=tape", "shards=0\nexplode", "shards=0\nstop primary", "shards=0\nwait soon"])
+def test_a_bad_script_is_refused(text):
+    with pytest.raises(ValueError):
+        parse(text)
+
+
+def test_shrinking_keeps_only_the_actions_that_matter():
+    script = parse("shards=0\nadd\ndrain\nwrite\nwait 1\nstop_all\npower_cycle\nstart_all")
+    needed = (("drain",), ("power_cycle",))
+    equal(shrink(script, lambda shorter: set(needed) <= set(shorter.actions)).actions, needed, "actions")
+
+
+def play(script):
+    played = run(script)
+    check(not played.findings, played.findings and f"{script}{played.report()}\nThe logs are in {played.kept}.")
+
+
+@pytest.mark.parametrize("name", PINNED)
+def test_pinned_script(name):
+    play(parse(PINNED[name]))
+
+
+@pytest.mark.release
+@pytest.mark.parametrize("number", range(10))
+def test_drawn_script(number):
+    play(draw(SEED + number))
+
+
+if __name__ == "__main__":
+    main()
