@@ -129,17 +129,35 @@ std::optional<CoreMessage> decode_dealing(std::string_view kind, const ShardId& 
   return std::nullopt;
 }
 
+// A known version takes three more fields after the first `count`.
+std::optional<DataVersion> version_after(const Fields& f, std::size_t count) {
+  if (f.size() == count) return DataVersion{};
+  if (f.size() != count + 3) return std::nullopt;
+  const std::string_view history = f[count];
+  const auto term = parse_number(f[count + 1], number_max);
+  const auto offset = parse_number(f[count + 2], number_max);
+  if (history.empty() || !plain_name(history, history_bytes_max) || !term || !offset || *offset == 0)
+    return std::nullopt;
+  return DataVersion{history == "-" ? "" : std::string(history), *term, *offset};
+}
+
 std::optional<CoreMessage> decode_restart_notice(const ShardId& shard, const Fields& f) {
-  if (f.size() != 2 && f.size() != 5) return std::nullopt;
+  const auto version = version_after(f, 2);
+  if (!version) return std::nullopt;
   const auto loaded = parse_number(f[0], number_max);
   const auto keys = parse_number(f[1], number_max);
   if (!loaded || !keys) return std::nullopt;
-  if (f.size() == 2) return RestartNotice{shard, *loaded, *keys};
-  const auto term = parse_number(f[3], number_max);
-  const auto offset = parse_number(f[4], number_max);
-  if (f[2].empty() || !plain_name(f[2], history_bytes_max) || !term || !offset || *offset == 0)
-    return std::nullopt;
-  return RestartNotice{shard, *loaded, *keys, {f[2] == "-" ? "" : std::string(f[2]), *term, *offset}};
+  return RestartNotice{shard, *loaded, *keys, *version};
+}
+
+std::optional<CoreMessage> decode_offset_answer(const ShardId& shard, const Fields& f) {
+  const auto version = version_after(f, 3);
+  if (!version) return std::nullopt;
+  const auto offset = parse_number(f[0], number_max);
+  const auto stand = parse_flag(f[1]);
+  const auto synced = parse_flag(f[2]);
+  if (!offset || !stand || !synced) return std::nullopt;
+  return OffsetAnswer{shard, *offset, *stand, *synced, *version};
 }
 
 std::string version_fields(const DataVersion& version) {
@@ -150,12 +168,7 @@ std::string version_fields(const DataVersion& version) {
 
 std::optional<CoreMessage> decode_numbers(std::string_view kind, const ShardId& shard, const Fields& f) {
   if (kind == "offset?" && f.empty()) return OffsetQuestion{shard};
-  if (kind == "offset" && f.size() == 3) {
-    const auto offset = parse_number(f[0], number_max);
-    const auto stand = parse_flag(f[1]);
-    const auto synced = parse_flag(f[2]);
-    if (offset && stand && synced) return OffsetAnswer{shard, *offset, *stand, *synced};
-  }
+  if (kind == "offset") return decode_offset_answer(shard, f);
   if ((kind == "move?" || kind == "move") && f.size() == 1) {
     const auto number = parse_number(f[0], number_max);
     if (!number) return std::nullopt;
@@ -190,7 +203,8 @@ std::string encode(const CoreMessage& message) {
           [&](const OffsetQuestion& m) { return line("offset?", m.shard, ""); },
           [&](const OffsetAnswer& m) {
             return line("offset", m.shard,
-                        number(m.offset) + (m.may_stand ? " 1" : " 0") + (m.synced ? " 1" : " 0"));
+                        number(m.offset) + (m.may_stand ? " 1" : " 0") + (m.synced ? " 1" : " 0") +
+                            version_fields(m.version));
           },
           [&](const RestartNotice& m) {
             return line("restart?", m.shard,

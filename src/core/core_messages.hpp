@@ -17,6 +17,7 @@
 
 namespace vswim::core {
 
+// An older release rejects a message with a known DataVersion, so senders check with accepts_versions() first.
 struct OffsetQuestion {  // asked of shard peers before standing, and by a primary that wants to hand over
   ShardId shard;
 };
@@ -25,13 +26,13 @@ struct OffsetAnswer {
   std::uint64_t offset = 0;
   bool may_stand = false;
   bool synced = false;  // with the present primary, in this life
+  DataVersion version{};
 };
 struct RestartNotice {  // the logged primary came back and asks its replicas before it takes up its right
   ShardId shard;
   std::uint64_t loaded_offset = 0;
   std::uint64_t keys = 0;
-  DataVersion
-      version{};  // An older release rejects a notice with a known version: see NodeInfo::compares_versions.
+  DataVersion version{};
 };
 struct RestartAnswer {
   ShardId shard;

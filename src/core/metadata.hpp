@@ -36,7 +36,7 @@ struct NodeInfo {
   bool takes_strings = false;  // as they are, beside dumps, when slots move (MovedKey)
   bool deaf = false;           // no datagrams come to its bus port
   bool takes_wishes = false;   // it knows FailoverWish
-  bool compares_versions = false;  // It understands the version in a RestartNotice.
+  bool compares_versions = false;  // It understands the DataVersion in messages.
   bool slotless = false;           // its clients know nothing of slots (set/set.hpp)
   bool arbiter = false;
   std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has formed

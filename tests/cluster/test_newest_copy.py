@@ -56,6 +56,39 @@ def test_a_replica_with_a_newer_dump_takes_over(promoted_after_dump):
         equal([server.call("GET", "key") for server in data.servers], ["new", "new"], "values after the restart")
 
 
+@pytest.mark.parametrize("others_saved", [False, True])
+@pytest.mark.parametrize("confirming_replicas", [0, 1])
+def test_the_newest_dump_wins_although_its_replica_left_first(confirming_replicas, others_saved):
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, config=DUMPS | {"swim.min-sync-replicas": confirming_replicas}, of=cluster.servers).start()
+        write(data, "SET", "key", "old")
+        if others_saved:
+            cluster.save()
+        write(data, "SET", "key", "new")
+        primary, (leaving, _) = data.primary(), data.replicas()
+        shut_down(leaving)
+        wait_until(lambda: primary.call("SET", "other", "value"), "a write without that replica")
+        restart(cluster, data)
+        equal([server.call("GET", "key") for server in data.servers], ["new"] * 3, "values after the restart")
+
+
+def test_a_replica_that_fell_behind_does_not_replace_the_append_only_file_of_its_primary():
+    with Cluster(2) as cluster:
+        data = DataSet(2, 0, config=APPEND_ONLY, of=cluster.servers).start()
+        cluster.wait_on_disk()
+        write(data, "SET", "key", "old")
+        primary, (replica,) = data.primary(), data.replicas()
+        replica.call("CONFIG", "SET", "masterauth", "wrong")
+        primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+        primary.call("SET", "key", "new" * 100)
+        primary.kill_keeper()  # Without its vote there is no failover before the primary is back.
+        primary.kill()
+        primary.start()
+        replica.call("CONFIG", "SET", "masterauth", "")
+        data.wait_whole()
+        equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
+
+
 @pytest.mark.also_on("8")
 def test_a_primary_whose_append_only_file_was_never_rewritten_gives_way():
     with Cluster(3) as cluster:

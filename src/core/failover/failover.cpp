@@ -5,6 +5,8 @@
 namespace vswim::core {
 
 bool stands_before(const Candidate& a, const Candidate& b) {
+  if (supersedes(a.version, b.version)) return true;
+  if (supersedes(b.version, a.version)) return false;
   if (a.synced != b.synced) return a.synced;
   if (a.reign != 0 && b.reign != 0 && a.reign != b.reign) return a.reign > b.reign;
   return a.offset != b.offset ? a.offset > b.offset : a.node < b.node;

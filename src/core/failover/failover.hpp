@@ -20,11 +20,12 @@ struct Candidate {
   bool synced = true;
   // Of an append-only file that it loaded, else 0. Offsets may have begun anew between two reigns.
   std::uint64_t reign = 0;
+  DataVersion version{};
   friend bool operator==(const Candidate&, const Candidate&) = default;
 };
 
-// In sync before others, then the later reign where both tell one, then more replicated data, then the lower id: the same
-// order on every node that sees the same offsets.
+// A copy that supersedes the other comes first. Otherwise: in sync before others, then the later reign where both tell one, then
+// more replicated data, then the lower id. The order is the same on every node that sees the same answers.
 bool stands_before(const Candidate& a, const Candidate& b);
 // How many of the others stand before `self`; 0: the best.
 std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& others);

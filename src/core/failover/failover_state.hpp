@@ -83,8 +83,8 @@ struct ManualState {  // the replica's side
 struct SubstituteState {
   Instant leaseless_since = Instant::never();
   Instant served_since{}, served_at = Instant::long_ago();  // the shard, as this node saw it with a lease
-  bool served_while_split =
-      false;                 // At the last input the shard served, and a member may have been substituting.
+  // At the last input the shard served, and a member may have been substituting.
+  bool served_while_split = false;
   int round = 0;             // of questions to the other members
   bool is_needless = false;  // one of them has a lease, or would do it better
   std::optional<ShardId> asked_kin, gives_way_to;

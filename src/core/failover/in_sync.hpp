@@ -63,13 +63,16 @@ void step_in_sync(Machine& m);
 // This node may lack what was confirmed to clients, and somebody else may have it: the primary as well, until it says
 // that it came back with nothing.
 bool lacks_confirmed(const Machine& m);
+bool waits_for_confirmed(const Machine& m);  // A node that may have them is gone.
+bool is_left_out(const Machine& m);          // The list names others, but not this node.
 bool others_have_confirmed(const Machine& m, const NodeId& primary);
 // What was confirmed to clients lives on in this node.
 bool keeps_confirmed(const Machine& m);
 // The same, or it loaded what it saved when it ended in good order as such a replica. Nothing is confirmed without a node
 // that the log names, so that is still all.
 bool has_confirmed(const Machine& m);
-// Of those who answered before this node stands, some have run on since they were named, or may have.
+// Of those who answered before this node stands, some have run on since they were named, or may have. If this node is not named,
+// a named one also counts unless it is known to have less.
 bool confirmed_lives_on(const Machine& m);
 // Of this primary's stream: all who are named have it. Who does not say so soon is taken off the list.
 bool in_sync_have(Machine& m, std::uint64_t offset);

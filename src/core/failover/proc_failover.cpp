@@ -14,10 +14,11 @@ using Phase = FailoverState::Phase;
 
 constexpr Duration exchange_limit =
     milliseconds(80);  // for peers' last offsets, FAIL peers are not waited for
-constexpr Duration loaded_exchange_limit = seconds(2);  // gossip does not say what append-only files have
+constexpr Duration loaded_exchange_limit = seconds(2);  // gossip does not say what files have
 constexpr Duration turn_interval =
     milliseconds(250);                  // the next best waits this long per rank before it asks again
 constexpr std::uint32_t turns_max = 8;  // then it stands although somebody better answers: that one never did
+constexpr std::uint32_t turns_for_newer_file = 24;  // Its holder first gives the primary 3 s to come back.
 constexpr Duration retry_after = milliseconds(200);
 constexpr std::uint32_t rank_never = 1'000;  // advice of a replica that must not stand
 
@@ -54,7 +55,8 @@ void enter(Machine& m, Phase phase, std::optional<Duration> time = {}) {
 
 void exchange(Machine& m) {
   m.failover.asked = m.now;
-  enter(m, Phase::exchanging, standing_reign(m) != 0 ? loaded_exchange_limit : exchange_limit);
+  const bool loaded = !m.engine.data_of && standing_version(m).known();
+  enter(m, Phase::exchanging, loaded ? loaded_exchange_limit : exchange_limit);
 }
 
 bool everybody_answered(const Machine& m) {
@@ -70,11 +72,14 @@ std::vector<Candidate> candidates(const Machine& m) {
   std::vector<Candidate> others;
   for (const auto& peer : m.reachable_peers()) {
     if (peer == m.failover.deposed) continue;
-    if (m.log.in_sync() && !m.log.in_sync()->value.nodes.contains(peer)) continue;  // it does not stand
-    if (const auto* fresh = offset_since(m, peer, m.failover.asked)) {
+    const auto* fresh = offset_since(m, peer, m.failover.asked);
+    const bool newer = fresh != nullptr && supersedes(fresh->version, standing_version(m));
+    if (m.log.in_sync() && !m.log.in_sync()->value.nodes.contains(peer) && !newer)
+      continue;  // it does not stand
+    if (fresh != nullptr) {
       const auto* info = m.view.info(peer);
-      if (fresh->may_stand)
-        others.push_back({peer, fresh->offset, fresh->synced, info != nullptr ? info->loaded_reign : 0});
+      const auto reign = info != nullptr ? info->loaded_reign : 0;
+      if (fresh->may_stand) others.push_back({peer, fresh->offset, fresh->synced, reign, fresh->version});
     } else if (const auto known = m.view.offset(peer); known && known->may_stand && m.failover.turns == 0) {
       others.push_back({peer, known->offset, true});
     }
@@ -99,8 +104,13 @@ void on_elected(Machine& m, const contract::Completed& done) {
 
 void decide_standing(Machine& m) {
   const bool synced = m.engine.ran_on || keeps_confirmed(m);
-  const auto rank = rank_of({m.view.self(), standing_offset(m), synced, standing_reign(m)}, candidates(m));
-  if (rank > 0 && m.failover.turns < turns_max) {
+  const Candidate self{m.view.self(), standing_offset(m), synced, standing_reign(m), standing_version(m)};
+  const auto others = candidates(m);
+  const auto rank = rank_of(self, others);
+  const bool newer_file = std::ranges::any_of(others, [&](const Candidate& other) {
+    return !other.synced && supersedes(other.version, self.version);
+  });
+  if (rank > 0 && m.failover.turns < (newer_file ? turns_for_newer_file : turns_max)) {
     ++m.failover.turns;
     enter(m, Phase::waiting_turn, turn_interval * rank);
     return;
@@ -209,16 +219,19 @@ void advise_rank(Machine& m) {
 void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& question) {
   const auto* sender = m.view.member(from);
   if (question.shard != m.view.own_shard() || sender == nullptr || sender->shard != question.shard) return;
-  if (!m.engine.known) return;
+  // A server that still loads its files must not be taken for one without data.
+  const auto& report = m.engine.report;
+  if (!m.engine.known || (report.loading && !report.sync_in_progress && !m.engine.data_of)) return;
   if (last_writes_arrive(m)) return answer_after_last_writes(m, from);
   const bool stays = m.end.phase == EndState::Phase::idle;
   if (stays) on_courted(m, from);
-  // What was loaded counts among replicas. A primary compares the answer with its own stream.
-  const bool rival = m.log.primaryship() && m.log.primaryship()->node != from && lost_primary(m);
-  const auto offset = rival ? standing_offset(m) : m.engine.report.offset;
+  // What was loaded counts among replicas, even if only the asker knows yet that the primary is lost. A primary compares the answer with its own stream.
+  const bool rival = m.is_replica_role() && m.log.primaryship()->node != from;
+  const auto offset = rival ? standing_offset(m) : report.offset;
+  const auto version = rival && accepts_versions(m, from) ? standing_version(m) : DataVersion{};
   m.send(from, OffsetAnswer{question.shard, std::max(offset, m.in_sync.offset),
                             stays && (rival ? has_copy_soon(m) : has_copy(m)),
-                            m.engine.ran_on || keeps_confirmed(m)});
+                            m.engine.ran_on || keeps_confirmed(m), version});
 }
 
 }  // namespace vswim::core

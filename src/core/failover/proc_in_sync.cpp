@@ -4,6 +4,7 @@
 
 #include "base/mutation.hpp"
 #include "core/failover/in_sync.hpp"
+#include "core/failover/standing.hpp"
 #include "core/machine.hpp"
 
 namespace vswim::core {
@@ -167,6 +168,13 @@ void rest(InSyncState& s) {
   s = std::move(left);
 }
 
+// The node has restarted with an older file than this node's copy, or with none. Older releases do not tell.
+bool has_less(const Machine& m, const NodeId& node, const OffsetAnswer& answer) {
+  if (answer.version.known()) return supersedes(standing_version(m), answer.version);
+  const auto* info = m.view.info(node);
+  return info != nullptr && info->compares_versions && !answer.may_stand && answer.offset == 0;
+}
+
 void on_written(Machine& m, const contract::Completed& done) {
   auto& s = m.in_sync;
   s.in_doubt |= done.outcome == contract::Outcome::unknown;
@@ -238,15 +246,22 @@ void step_in_sync(Machine& m) {
   std::ranges::set_difference(wanted, counted(m), std::inserter(s.joining, s.joining.end()));
 }
 
-// Whoever has nothing but what was on its disk may lack the last writes. It waits for those who may come back with them,
-// and stands aside for those who are there.
-bool lacks_confirmed(const Machine& m) {
+// Whoever has nothing but what was on its disk may lack the last writes. It waits for those who may come back with them.
+bool waits_for_confirmed(const Machine& m) {
   if (!VSWIM_RULE(in_sync) || !m.log.in_sync() || has_confirmed(m)) return false;
   const auto may_return = [&](const NodeId& node) { return m.is_gone(node) && may_have_data(m, node); };
-  auto keepers = have_confirmed(m);
-  if (m.restart.announced_by && m.now < m.restart.announced_until) keepers.erase(*m.restart.announced_by);
-  return std::ranges::any_of(keepers, may_return) || (!is_named(m, m.view.self()) && !keepers.empty()) ||
+  return std::ranges::any_of(have_confirmed(m), may_return) ||
          (m.log.primaryship() && may_return(m.log.primaryship()->node));
+}
+
+bool is_left_out(const Machine& m) {
+  return VSWIM_RULE(in_sync) && !is_named(m, m.view.self()) && !have_confirmed(m).empty();
+}
+
+// After a restart of the primary, confirmed_lives_on() decides whether a node that is left out may go ahead.
+bool lacks_confirmed(const Machine& m) {
+  const bool restarted = m.restart.announced_by && m.now < m.restart.announced_until;
+  return waits_for_confirmed(m) || (is_left_out(m) && !restarted);
 }
 
 bool keeps_confirmed(const Machine& m) { return is_named(m, m.view.self()) && m.kept.all; }
@@ -264,7 +279,8 @@ bool confirmed_lives_on(const Machine& m) {
     if (node == m.failover.deposed)
       return false;  // it has told that it has lost its memory, and is not asked
     const auto* answer = offset_since(m, node, m.failover.asked);
-    return answer == nullptr || answer->synced;
+    if (answer == nullptr || answer->synced) return true;
+    return !is_named(m, m.view.self()) && !has_less(m, node, *answer);
   });
 }
 

@@ -6,6 +6,7 @@
 #include "base/mutation.hpp"
 #include "core/failover/failover.hpp"
 #include "core/failover/restart_rule.hpp"
+#include "core/failover/standing.hpp"
 #include "core/machine.hpp"
 
 namespace vswim::core {
@@ -18,11 +19,12 @@ constexpr Duration stands_patience = seconds(20);      // and those that promise
 constexpr Duration lone_patience = milliseconds(500);  // before believing that there is nobody to ask
 constexpr Duration standing_limit = seconds(3);  // how long a replica pursues what a restart notice started
 
-// Another shard's data is nothing here. The offset of an append-only file may be of a count that has begun anew since: it
-// outranks no replica that ran on.
+// Another shard's data is nothing here. Offsets may have started again since an append-only file of an earlier term was
+// written, so such a file outranks no replica that ran on.
 EngineReport came_back_with(const Machine& m) {
   auto has = m.has_own_data() ? m.engine.report : EngineReport{};
-  if (has.loaded.append_only_term() != 0) has.loaded = {};
+  const auto term = has.loaded.append_only_term();
+  if (term != 0 && !(m.log.primaryship() && term == m.log.primaryship()->revision.minor)) has.loaded = {};
   return has;
 }
 
@@ -72,9 +74,7 @@ void ask(Machine& m, const std::vector<NodeId>& peers) {
   const auto has = came_back_with(m);
   for (const auto& peer : peers) {
     RestartNotice notice{m.view.own_shard(), has.loaded.offset, has.keys};
-    // If the peer's release is not known yet, a rejected notice is safer than an answer that ignores the version.
-    const auto* info = m.view.info(peer);
-    if (info == nullptr || info->compares_versions) notice.version = loaded_version(m);
+    if (accepts_versions(m, peer)) notice.version = loaded_version(m);
     m.send(peer, notice);
   }
 }
@@ -230,9 +230,11 @@ void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& noti
   const bool empty = came_back_empty(notice.keys, notice.loaded_offset);
   auto own = m.loaded_report(empty);
   own.down_since_ms = 0;  // the two are compared: how long the link was down says nothing
-  const bool barred =
-      !why_not_stand(own, m.settings).empty() || (lacks_confirmed(m) && others_have_confirmed(m, from));
-  const Age age = m.engine.data_of ? Age::unknown : age_beside_primary(loaded_version(m), notice.version);
+  const DataVersion version = standing_version(m);
+  const Age age = age_beside_primary(version, notice.version);
+  const bool has_more = age == Age::newer || (empty && version.known());
+  const bool defers = waits_for_confirmed(m) || (is_left_out(m) && !has_more);
+  const bool barred = !why_not_stand(own, m.settings).empty() || (defers && others_have_confirmed(m, from));
   const bool stands = m.end.phase == EndState::Phase::idle &&
                       stands_after_restart(own, m.engine.ran_on || keeps_confirmed(m), barred, notice, age);
   const bool superseded = age == Age::older || age == Age::equal;  // The primary may replace such a copy.

@@ -11,11 +11,9 @@ bool came_back_empty(std::uint64_t keys, std::uint64_t loaded_offset) {
 }
 
 Age age_beside_primary(const DataVersion& own, const DataVersion& primary) {
-  if (!VSWIM_RULE(newest_copy)) return Age::unknown;
+  // Where there is doubt the primary is preferred, because it appends each write before its replicas do.
   const Age age = compare(own, primary);
-  // The offset of an append-only file is only a lower bound, and a primary appends each write before its replicas do.
-  const bool same_stream = own.history.empty() && own.term == primary.term;
-  return age == Age::newer && same_stream ? Age::unknown : age;
+  return age == Age::newer && !supersedes(own, primary) ? Age::unknown : age;
 }
 
 bool stands_after_restart(const EngineReport& own, bool ran_on, bool barred, const RestartNotice& primary,

@@ -15,7 +15,7 @@ namespace vswim::core {
 // With nothing: no keys, nor a history that had ended without any.
 bool came_back_empty(std::uint64_t keys, std::uint64_t loaded_offset);
 
-// Replica that has only what it loaded: how that relates to what the restarted primary loaded.
+// Replica: how its copy relates to what the restarted primary loaded.
 Age age_beside_primary(const DataVersion& own, const DataVersion& primary);
 
 // Replica: does it stand against the logged primary that announced its restart? `ran_on`: this process was

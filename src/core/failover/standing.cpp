@@ -51,9 +51,7 @@ EngineReport standing_report(const Machine& m) {
 bool has_copy(const Machine& m) { return why_not_stand(standing_report(m), m.settings).empty(); }
 
 bool has_copy_soon(const Machine& m) {
-  const bool lost = m.failover.lost_since != Instant::never();
-  const bool waits = lost && m.now < m.failover.lost_since + return_time && !m.engine.data_of;
-  return has_copy(m) || (waits && why_not_stand(m.loaded_report(), m.settings).empty());
+  return has_copy(m) || (!m.engine.data_of && why_not_stand(m.loaded_report(), m.settings).empty());
 }
 
 std::uint64_t standing_reign(const Machine& m) {
@@ -64,6 +62,19 @@ std::uint64_t standing_reign(const Machine& m) {
 
 std::uint64_t standing_offset(const Machine& m) {
   return standing_reign(m) != 0 ? m.engine.report.loaded.offset : m.engine.report.offset;
+}
+
+DataVersion standing_version(const Machine& m) {
+  const auto& e = m.engine;
+  if (!m.has_own_data() || keeps_confirmed(m)) return {};
+  if (!e.data_of) return e.report.loaded;
+  if (!e.of_shard || !e.told || e.told->history != e.report.history) return {};
+  return {e.told->history, e.told->reign, e.report.offset};
+}
+
+bool accepts_versions(const Machine& m, const NodeId& peer) {
+  const auto* info = m.view.info(peer);
+  return info == nullptr || info->compares_versions;
 }
 
 std::string why_not_succeed(const Machine& m) {

@@ -26,5 +26,9 @@ bool has_copy_soon(const Machine& m);  // or will, when a lost primary has had i
 // How new its data is, to be compared with that of others (Candidate).
 std::uint64_t standing_offset(const Machine& m);
 std::uint64_t standing_reign(const Machine& m);
+// It is unknown for a node that has all confirmed writes in memory, because no other copy may outrank that one.
+DataVersion standing_version(const Machine& m);
+// If the peer's release is not known yet, a rejected message is safer than a decision that ignores the version.
+bool accepts_versions(const Machine& m, const NodeId& peer);
 
 }  // namespace vswim::core

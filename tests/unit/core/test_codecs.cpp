@@ -137,6 +137,7 @@ TEST_CASE("Core messages survive the way there and back") {
   slots.set(3).set(4).set(16'383);
   const std::vector<CoreMessage> messages = {OffsetQuestion{shard},
                                              OffsetAnswer{shard, 77, true, false},
+                                             OffsetAnswer{shard, 77, true, false, {"abc", 3, 77}},
                                              RestartNotice{shard, 5, 6},
                                              RestartNotice{shard, 5, 6, {"abc", 3, 5}},
                                              RestartNotice{shard, 0, 6, {"", 3, 5}},

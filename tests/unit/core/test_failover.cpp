@@ -37,6 +37,8 @@ TEST_CASE("of two append-only files that of the later reign goes first, whatever
   CHECK(stands_before({one, 1'000, false, 9}, {other, 5, false, 9}));
   CHECK(stands_before({one, 1'000, false, 0}, {other, 5, false, 9}));  // a dump tells none
   CHECK(stands_before({one, 5, true, 0}, {other, 1'000, false, 9}));
+  CHECK(stands_before({one, 5, false, 0, {"b", 9, 5}}, {other, 1'000, true, 0, {"a", 8, 1'000}}));
+  CHECK(!stands_before({one, 1'000, true, 0, {"a", 8, 1'000}}, {other, 5, false, 0, {"b", 9, 5}}));
   NodeInfo info;
   info.loaded_reign = 9;
   CHECK(parse_node_info(node_info_text(info)) == info);
