@@ -296,7 +296,7 @@ struct Log {
   void show(std::uint64_t at, const std::string& value) {
     history.on_shown(now, 0, ids.shard, {1, {0, at, {}}, false, {reg("test:a", value, at)}});
   }
-  const Ids ids;
+  const Ids ids{};
   Violations violations;
   History history{violations};
   std::uint64_t revision = 0;
