@@ -81,7 +81,13 @@ void answer_cluster(Host& host, Ctx* ctx, const std::vector<String*>& words, boo
   if (const std::string refusal = refusal_for_keys(host, arguments); !refusal.empty())
     return void(host.api().ReplyWithError(ctx, refusal.c_str()));
   host.bring_up_to_date(name);
-  host.cluster_commands().run(ctx, host.run_as().client_of(ctx), words);
+  const std::uint64_t id = host.run_as().client_of(ctx);
+  const ClientState* client = host.clients().find(id);
+  if (!arguments.has(1, "flushslot") || client == nullptr || !host.filter().confirms(*client))
+    return host.cluster_commands().run(ctx, id, words);
+  if (host.confirmations().refuses())
+    return void(host.api().ReplyWithError(ctx, Confirmations::refused_text));
+  host.cluster_commands().run(ctx, id, words, [&host, id] { return host.confirmations().await(id); });
 }
 
 void send_reply(const Api& api, Ctx* ctx, const core::Reply& reply) {
@@ -112,7 +118,8 @@ void send_reply(const Api& api, Ctx* ctx, const core::Reply& reply) {
       reply.value);
 }
 
-void ClusterCommands::run(Ctx* ctx, std::uint64_t client_id, const std::vector<String*>& arguments) {
+void ClusterCommands::run(Ctx* ctx, std::uint64_t client_id, const std::vector<String*>& arguments,
+                          const Confirm& confirm) {
   std::vector<std::string> words;
   for (std::size_t i = 1; i < arguments.size(); ++i) words.emplace_back(api_.text(arguments[i]));
   const bool asked = ask(
@@ -120,14 +127,16 @@ void ClusterCommands::run(Ctx* ctx, std::uint64_t client_id, const std::vector<S
       [&](core::CommandTicket ticket, const core::Caller& caller) { ask_(ticket, words, caller); },
       [this](Ctx* replying, core::CommandTicket, const core::Reply& reply) {
         send_reply(api_, replying, reply);
-      });
+      },
+      confirm);
   if (asked) return;
   api_.ReplyWithError(ctx,
                       "ERR this CLUSTER command has to wait, which a transaction, a script and a connection "
                       "with subscriptions cannot");
 }
 
-bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& question, const Then& then) {
+bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& question, const Then& then,
+                          const Confirm& confirm) {
   const int flags = api_.GetContextFlags(ctx);
   core::Caller caller;
   caller.can_block =
@@ -148,14 +157,18 @@ bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& que
   immediate_.reset();
   question(ticket, caller);
   running_ = false;
-  if (immediate_) {
+  if (immediate_ && !(confirm && caller.can_block)) {
     then(ctx, ticket, *std::exchange(immediate_, std::nullopt));
     return true;
   }
   const auto waits = [this, ticket, then](Ctx* replying) {
     const auto waiting = waiting_.find(ticket);
     if (waiting == waiting_.end() || !waiting->second.reply) return false;
-    const core::Reply reply = std::move(*waiting->second.reply);
+    using State = Confirmations::State;
+    const State state = waiting->second.confirmation ? *waiting->second.confirmation : State::confirmed;
+    if (state == State::waits) return false;
+    const core::Reply reply = state == State::confirmed ? std::move(*waiting->second.reply)
+                                                        : core::Reply::error(Confirmations::unknown_text);
     waiting_.erase(waiting);
     then(replying, ticket, reply);
     return true;
@@ -164,10 +177,13 @@ bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& que
     gone_(ticket);
     waiting_.erase(ticket);
   };
-  if (caller.can_block && waiting_clients_.wait(ctx, {waits, gone}))
-    return waiting_.emplace(ticket, Waiting{client_id}).second;
-  gone_(ticket);
-  return false;
+  if (!caller.can_block || !waiting_clients_.wait(ctx, {waits, gone})) {
+    gone_(ticket);
+    return false;
+  }
+  waiting_.emplace(ticket, Waiting{client_id, confirm});
+  if (auto reply = std::exchange(immediate_, std::nullopt)) answered({ticket, std::move(*reply)});
+  return true;
 }
 
 void ClusterCommands::answered(core::CommandReply reply) {
@@ -177,8 +193,11 @@ void ClusterCommands::answered(core::CommandReply reply) {
   }
   const auto found = waiting_.find(reply.ticket);
   if (found == waiting_.end()) return;
-  found->second.reply = std::move(reply.reply);
-  waiting_clients_.wake(found->second.client);
+  Waiting& waiting = found->second;
+  const bool failed = std::holds_alternative<core::Reply::Error>(reply.reply.value);
+  if (waiting.confirm && !failed) waiting.confirmation = waiting.confirm();
+  waiting.reply = std::move(reply.reply);
+  waiting_clients_.wake(waiting.client);
 }
 
 }  // namespace vswim::module

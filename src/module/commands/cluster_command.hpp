@@ -13,6 +13,7 @@
 
 #include "core/core.hpp"
 #include "module/clients/client_table.hpp"
+#include "module/clients/confirmations.hpp"
 #include "module/clients/waiting_clients.hpp"
 #include "module/filter/call.hpp"
 #include "module/server_api/api.hpp"
@@ -50,12 +51,15 @@ class ClusterCommands {
         gone_(std::move(gone)) {}
 
   // `client_id`: whose command it is; inside of a transaction ctx's client is none of the server's users.
-  void run(Ctx* ctx, std::uint64_t client_id, const std::vector<String*>& words);
+  // If `confirm` is given, a successful reply is held until the replicas have confirmed what the command wrote.
+  using Confirm = std::function<Confirmations::Word()>;
+  void run(Ctx* ctx, std::uint64_t client_id, const std::vector<String*>& words, const Confirm& confirm = {});
   // The same for another question to Core, which answers by the ticket: `then` replies to the client. False: it would have
   // to wait, and cannot.
   using Question = std::function<void(core::CommandTicket, const core::Caller&)>;
   using Then = std::function<void(Ctx*, core::CommandTicket, const core::Reply&)>;
-  bool ask(Ctx* ctx, std::uint64_t client_id, const Question& question, const Then& then);
+  bool ask(Ctx* ctx, std::uint64_t client_id, const Question& question, const Then& then,
+           const Confirm& confirm = {});
   void answered(core::CommandReply reply);
   bool somebody_waits() const { return !waiting_.empty(); }
   // Can the command that is being run wait? (for the key listing)
@@ -64,7 +68,9 @@ class ClusterCommands {
  private:
   struct Waiting {
     std::uint64_t client;
+    Confirm confirm;
     std::optional<core::Reply> reply{};
+    Confirmations::Word confirmation{};
   };
   const Api& api_;
   ClientTable& clients_;
