@@ -2,8 +2,9 @@
 """The lifecycle fuzzer: an operator stops, kills, restarts and rearranges real servers while clients write.
 
 A seed draws a script (lifecycle_script.py) and a server version. lifecycle_oracle.py says which losses of data are findings.
-Further findings are two primaries for one slot, a server that ends by itself, and a slot that stays unserved although every
-server is back with its disk. The timing of real servers never repeats, so a script may not fail every time.
+Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, and a slot that stays
+unserved although every server is back with its disk. The timing of real servers never repeats, so a script may not fail
+every time.
 """
 import argparse
 import contextlib
@@ -95,6 +96,14 @@ def two_primaries(servers, key):
             yield Finding("two_primaries", f"{one} and {other} both serve {key}", [])
 
 
+def dissolved_shards(server, shards):
+    """No action of a script empties a shard, so only the module can have done so."""
+    with contextlib.suppress(OSError, RespError):
+        info = server.cluster_info()
+        if info["cluster_slots_assigned"] == "16384" and int(info["cluster_size"]) < shards:
+            yield Finding("shard_dissolved", f"{server} sees all slots in {info['cluster_size']} of {shards} shards", [])
+
+
 def is_formed(operator):
     replicas = [s for s in operator.servers if s not in operator.arbiters and not is_primary(s)]
     wanted = operator.deployment.data_servers() - max(operator.deployment.shards, 1)
@@ -114,6 +123,8 @@ class Run:
         while True:
             primaries = [server for server in self.operator.running() if is_primary(server)]
             self.findings += two_primaries(primaries, random.choice(self.keys))
+            for server in primaries[:1] if self.script.deployment.shards else ():
+                self.findings += dissolved_shards(server, self.script.deployment.shards)
             if now() >= end:
                 return
             time.sleep(min(0.2, max(end - now(), 0)))

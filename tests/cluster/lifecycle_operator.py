@@ -44,7 +44,8 @@ class Operator:
         self.publish_addresses()
 
     def new_server(self, more=None):
-        name, config = f"n{len(self.servers) + len(self.retired)}", self.deployment.config() | (more or {})
+        number = len(self.servers) + len(self.retired)
+        name, config = f"n{number}", self.deployment.config(number) | (more or {})
         self.servers.append(Server(self.folder, name, config=config, version=self.version, native=False))
         return self.servers[-1]
 
@@ -113,6 +114,13 @@ class Operator:
                 shutil.rmtree(path) if path.is_dir() else path.unlink()
             self.copies.note_wiped(server)
 
+    def with_end_of_file(self, servers):
+        self.with_machine(servers)
+        for server in servers:
+            for path in sorted(server.folder.glob("appendonlydir/*.incr.aof"), key=os.path.getmtime)[-1:]:
+                os.truncate(path, path.stat().st_size // 2)
+            self.copies.note_end(server, saved=False)
+
     # -- actions on one server
 
     def stop(self, server):
@@ -129,6 +137,9 @@ class Operator:
 
     def wipe(self, server):
         self.take_down([server], self.with_disk, starting=[server])
+
+    def truncate(self, server):
+        self.take_down([server], self.with_end_of_file)
 
     def readdress(self, server):
         self.stop(server)

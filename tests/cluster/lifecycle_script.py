@@ -15,12 +15,13 @@ FILES = {
     "everysec": {"appendonly": "yes", "appendfsync": "everysec"},
     "always": {"appendonly": "yes", "appendfsync": "always"},
 }
+MIXED = ("dumps", "always")  # With files=mixed the servers take turns.
 SERVERS_MAX = 7
 TARGETS = ("primary", "replica", "any")
 # The actions, by their arguments, with their weights.
 WITH_TARGET = {
-    "stop": 5, "kill": 4, "lose": 3, "restart": 3, "wipe": 1, "readdress": 1, "remove": 0.5, "forget": 0.5, "failover": 4,
-    "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
+    "stop": 5, "kill": 4, "lose": 3, "restart": 3, "wipe": 1, "truncate": 1, "readdress": 1, "remove": 0.5, "forget": 0.5,
+    "failover": 4, "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
 }  # fmt: skip
 WITH_NUMBER = {"start": 6, "migrate": 3}
 PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2}
@@ -41,8 +42,8 @@ class Deployment:
     def cluster_command(self):
         return "CLUSTER" if self.shards else "SWIM.CLUSTER"
 
-    def config(self):
-        config = FILES[self.files] | {"swim.min-sync-replicas": int(self.confirmed == "yes")}
+    def config(self, number):
+        config = FILES[MIXED[number % 2] if self.files == "mixed" else self.files] | {"swim.min-sync-replicas": int(self.confirmed == "yes")}
         if not self.shards:
             return config | {"swim.slots": "no"}
         return config | {
@@ -75,7 +76,7 @@ def parse(text):
     lines = [tuple(words) for line in text.splitlines() if (words := line.partition("#")[0].split())]
     if not lines:
         raise ValueError("the script is empty")
-    settings, choices = {}, {"files": FILES, "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
+    settings, choices = {}, {"files": (*FILES, "mixed"), "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
     for word in lines[0]:
         name, _, value = word.partition("=")
         if name in ("shards", "replicas", "arbiters") and value.isdigit():
@@ -97,7 +98,7 @@ def draw(seed):
         shards=shards,
         replicas=rng.randint(1, min(3, SERVERS_MAX // max(shards, 1) - 1)),
         arbiters=0 if shards else rng.randint(0, 1),
-        files=rng.choice(("none", "dumps", "dumps", "everysec", "always", "always")),
+        files=rng.choice(("none", "dumps", "dumps", "everysec", "always", "always", "mixed")),
         confirmed=rng.choice(("yes", "no")),
         rebalance=rng.choice(("yes", "no")) if shards else "no",
     )
