@@ -6,6 +6,8 @@
 #include "base/overloaded.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
+#include "core/data/destruction.hpp"
+#include "core/data/discarded_writes.hpp"
 #include "core/failover/takeover.hpp"
 #include "core/machine.hpp"
 #include "core/migration/migration_steps.hpp"
@@ -219,6 +221,7 @@ void housekeeping(Machine& m) {
   resolve_epoch_ties(m);
   advise_rank(m);
   drop_lost_keys(m);
+  check_diverged_writes(m);
   check_replica_migration(m);
   check_emptied_shard(m);
   check_way_home(m);
@@ -420,13 +423,7 @@ void Core::on_wall_clock(Duration offset) {
 std::string Core::info_text(Instant now) const { return cluster_info(*state_, now); }
 
 bool Core::may_feed(Instant now, const ServerAddress& asker) const {
-  if (!VSWIM_RULE(psync)) return true;
-  const auto& m = *state_;
-  const bool has_data = m.primary_here || (outside_primary(m) && m.engine.ran_on);
-  if (!has_data || now >= m.lease_now() || would_wipe(m, asker) || gets_no_data(m, asker)) return false;
-  // A fresh node at the address of one that lost its state: whoever asks is a replica of that one, which
-  // must not lose its data here.
-  return m.log.slots().owns_any() || m.view.members_of(m.view.own_shard()).size() > 1;
+  return !VSWIM_RULE(psync) || may_overwrite(*state_, now, asker);
 }
 
 }  // namespace vswim::core

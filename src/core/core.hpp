@@ -41,10 +41,11 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool replica_no_failover = false;
   bool serve_without_majority = false;  // failover/proc_substitute.cpp
   std::int64_t replica_validity_factor = 10;
-  bool allow_replica_migration = true;  // this node may go to another shard by itself
-  std::int64_t migration_barrier = 1;   // good replicas that a primary keeps when one leaves it by itself
-  Duration node_timeout = seconds(15);  // only for replica-validity-factor's arithmetic
-  Duration lease_ttl = seconds(1);      // informative: MEET limit and graceful end use their own
+  bool allow_replica_migration = true;      // this node may go to another shard by itself
+  std::int64_t migration_barrier = 1;       // good replicas that a primary keeps when one leaves it by itself
+  Duration node_timeout = seconds(15);      // only for replica-validity-factor's arithmetic
+  Duration lease_ttl = seconds(1);          // informative: MEET limit and graceful end use their own
+  Duration core_stall_limit = seconds(10);  // A main thread that is busy for longer loses its lease.
   Duration repl_ping_period = seconds(10);
   Duration migration_silence = seconds(60);  // of the other side, before a migration is ended (repl-timeout)
   Duration migration_key_delay{};            // per key of a copy (rdb-key-save-delay, for debugging)

@@ -129,16 +129,10 @@ std::optional<CoreMessage> decode_dealing(std::string_view kind, const ShardId& 
   return std::nullopt;
 }
 
-// A known version takes three more fields after the first `count`.
+// A known version follows the first `count` fields.
 std::optional<DataVersion> version_after(const Fields& f, std::size_t count) {
   if (f.size() == count) return DataVersion{};
-  if (f.size() != count + 3) return std::nullopt;
-  const std::string_view history = f[count];
-  const auto term = parse_number(f[count + 1], number_max);
-  const auto offset = parse_number(f[count + 2], number_max);
-  if (history.empty() || !plain_name(history, history_bytes_max) || !term || !offset || *offset == 0)
-    return std::nullopt;
-  return DataVersion{history == "-" ? "" : std::string(history), *term, *offset};
+  return f.size() == count + 1 ? parse_version(f[count]) : std::nullopt;
 }
 
 std::optional<CoreMessage> decode_restart_notice(const ShardId& shard, const Fields& f) {
@@ -160,10 +154,8 @@ std::optional<CoreMessage> decode_offset_answer(const ShardId& shard, const Fiel
   return OffsetAnswer{shard, *offset, *stand, *synced, *version};
 }
 
-std::string version_fields(const DataVersion& version) {
-  if (!version.known()) return "";
-  return " " + (version.history.empty() ? "-" : version.history) + " " + std::to_string(version.term) + " " +
-         std::to_string(version.offset);
+std::string version_field(const DataVersion& version) {
+  return version.known() ? " " + version_text(version) : "";
 }
 
 std::optional<CoreMessage> decode_numbers(std::string_view kind, const ShardId& shard, const Fields& f) {
@@ -204,16 +196,16 @@ std::string encode(const CoreMessage& message) {
           [&](const OffsetAnswer& m) {
             return line("offset", m.shard,
                         number(m.offset) + (m.may_stand ? " 1" : " 0") + (m.synced ? " 1" : " 0") +
-                            version_fields(m.version));
+                            version_field(m.version));
           },
           [&](const RestartNotice& m) {
             return line("restart?", m.shard,
-                        number(m.loaded_offset) + " " + number(m.keys) + version_fields(m.version));
+                        number(m.loaded_offset) + " " + number(m.keys) + version_field(m.version));
           },
           [&](const RestartAnswer& m) {
             return line("restart", m.shard,
                         std::string(m.stands ? "1 " : "0 ") + number(m.offset) + " " + number(m.keys) +
-                            (m.completed_sync ? " 1" : " 0"));
+                            (m.has_copy ? " 1" : " 0"));
           },
           [&](const ClaimQuestion& m) { return line("claim?", m.shard, ranges_of(m.slots)); },
           [&](const ClaimAnswer& m) { return line("claim", m.shard, held_text(m.held)); },

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/data_version.hpp"
+#include "core/data/data_version.hpp"
 #include "core/metadata.hpp"
 #include "core/slots/moving_keys.hpp"
 
@@ -39,7 +39,7 @@ struct RestartAnswer {
   bool stands = false;
   std::uint64_t offset = 0;
   std::uint64_t keys = 0;
-  bool completed_sync = false;
+  bool has_copy = false;  // It has a copy that the primary is not known to supersede.
 };
 struct ClaimQuestion {  // from the lower claim's primary to the higher one's
   ShardId shard;        // who is asked

@@ -13,7 +13,7 @@
 #include "base/address.hpp"
 #include "base/ids.hpp"
 #include "core/commands/reply.hpp"
-#include "core/data_version.hpp"
+#include "core/data/data_version.hpp"
 #include "core/slots/slots.hpp"
 
 namespace vswim::core {
@@ -25,9 +25,6 @@ struct Follow {  // REPLICAOF that node; ip and client port (tls_port when the s
   NodeId primary;
   std::string host;
   std::uint16_t port = 0;
-  // This node was primary and handed over in a plan: it has all that the new primary began with, and counts
-  // as in sync until a full sync begins to replace that.
-  bool has_all = false;
 };
 struct Promote {};  // REPLICAOF NO ONE: writable as far as the engine is concerned
 struct Detach {     // not serving and following nobody: clients' writes are refused, blocked clients cut off
@@ -83,6 +80,7 @@ struct EmptySlots {  // before a copy: what an earlier attempt left; answer: Cor
 struct ImportKeys {  // keys of slots that are not served here yet; answer: Core::on_imported
   TransferId transfer = 0;
   std::vector<MovedKey> keys;
+  bool may_evict = true;  // If not, the import fails before the server's memory is full.
 };
 struct AdoptSlots {  // the copy is this shard's data now: what is in these slots stays
   std::vector<Slot> slots;
@@ -102,15 +100,18 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   std::string history;            // replication id of the data set's history
   // Primary: what that was called since this is one. Replicas that stay connected know it by the old name.
   std::vector<std::string> former_names;
-  bool completed_sync =
-      false;  // replica: has completed a sync of the followed primary's history, or was primary
-  std::uint64_t down_since_ms = 0;  // replica: how long the link has been down
-  std::uint64_t keys = 0;           // keys in the data set
-  bool loaded_functions = false;    // The data that this process loaded at its start included functions.
+  // Of the data in memory. A history to which nothing has been written yet still has the version at which it began.
+  DataVersion version;
+  DataVersion origin;                 // primary: the version that it had when it became the primary
+  std::uint64_t down_since_ms = 0;    // replica: how long the link has been down
+  std::uint64_t keys = 0;             // keys in the data set
+  bool uses_other_databases = false;  // A server of a cluster has keys outside database 0.
+  bool loaded_functions = false;      // The data that this process loaded at its start included functions.
   // What this process loaded when it started, and whose data that is, as far as KnowHistory has told. The server does not take up
   // the offset of an append-only file: `offset` starts again, and so does that of the shard if this node becomes its primary.
   DataVersion loaded;
   std::optional<ShardId> loaded_of;
+  bool loaded_append_only = false;
   std::uint32_t replicas = 0;          // primary: connected replicas that have its data and get what is new
   std::uint32_t syncing_replicas = 0;  // primary: connected replicas that are still receiving a full sync
   std::string link;                    // replica, while it is up: this node's end of it, "ip:port"

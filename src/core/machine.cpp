@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/mutation.hpp"
-#include "core/failover/failover.hpp"
 #include "core/routing/endpoints.hpp"
 
 namespace vswim::core {
@@ -42,26 +41,11 @@ std::optional<ShardId> Machine::owner_of(Slot slot) const {
 
 bool Machine::is_replica_role() const { return log.primaryship() && log.primaryship()->node != view.self(); }
 
-bool Machine::has_own_data() const {
-  if (engine.data_of) return *engine.data_of == view.own_shard();
-  if (!VSWIM_RULE(loaded_of)) return true;
-  const auto of = engine.report.loaded_of.value_or(engine.first_shard);
-  return of.is_nil() || of == view.own_shard();
-}
-
 bool Machine::lacks_data() const {
   const auto& has = engine.report;
   if (has.loading || !is_replica_role()) return has.loading;
-  const bool synced = has.is_replica && has.completed_sync && !has.sync_in_progress;
-  return !(synced || (has.keys > 0 && has_own_data()));
-}
-
-EngineReport Machine::loaded_report(bool of_any_age) const {
-  // A server that is nobody's replica needs no sync, whatever it holds: that only means something where this
-  // node was primary or in sync.
-  auto report = engine.report;
-  report.completed_sync = report.completed_sync && engine.of_shard;
-  return has_own_data() ? as_loaded(report, of_any_age, !engine.data_of) : report;
+  const bool synced = has.is_replica && copy.grade() == CopyGrade::replicated;
+  return !(synced || (has.keys > 0 && copy.belongs_to_shard()));
 }
 
 bool Machine::only_member() const {

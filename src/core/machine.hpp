@@ -17,6 +17,7 @@
 #include "core/cluster_view.hpp"
 #include "core/core.hpp"
 #include "core/core_messages.hpp"
+#include "core/data/data_copy.hpp"
 #include "core/failover/failover_state.hpp"
 #include "core/failover/in_sync.hpp"
 #include "core/formation/formation.hpp"
@@ -54,15 +55,9 @@ struct EngineState {
   std::optional<Instant> link_lost_at;  // of a replica, to its primary
   bool known = false;
   std::uint64_t reports = 0;  // so many came
-  ShardId first_shard;        // in this life; what was loaded is its data, unless the engine knows better
-  std::optional<ShardId> data_of;  // whose data the set is since this life changed that, by a sync or writes
   std::optional<KnowHistory> told;
-  bool leaving = false;   // a Detach waits for a client's answer: REPLICAOF would cut it off
-  bool ran_on = false;    // in this life primary, or in sync with the primary that it follows
-  bool of_shard = false;  // the data set is of this shard, if not its newest: no sync has begun to replace it
-  std::optional<NodeId> named;                  // by the log, when this node last looked
-  Instant current_until = Instant::long_ago();  // with a lease, and the data of whom the log named
-  bool missed = false;                          // much of what was written under whom the log names
+  bool leaving = false;         // a Detach waits for a client's answer: REPLICAOF would cut it off
+  std::optional<NodeId> named;  // by the log, when this node last looked
   std::variant<std::monostate, Follow, Promote, Detach> last_role;
   Instant last_role_at{};
 };
@@ -148,6 +143,7 @@ struct Machine : ShardLife {
   bool full_coverage_was_ok = false;                   // core.cpp
   Instant next_loss = Instant::never();                // core.cpp
   EngineState engine;                                  // proc_engine.cpp
+  DataCopy copy;                                       // proc_engine.cpp
   LeaseState lease;                                    // proc_engine.cpp
   EpochState epochs;                                   // config_epoch.cpp
   std::map<NodeId, Instant> linked_since;              // cluster_links.cpp: peers that are known and not FAIL
@@ -163,10 +159,11 @@ struct Machine : ShardLife {
   Instant bootstrap_at{};                                  // proc_failover.cpp
   OwnMoveState own_move;                                   // proc_own_move.cpp
   OutsideState outside;                                    // outside/
-  SlotSet taken_slots;           // proc_takeover.cpp: on the way into a shard of this node's own
-  Takeovers takeovers;           // proc_takeover.cpp
-  bool copy_left = false;        // core.cpp: of the shard whose replica it was: RESET drops the keys
-  WitnessAdvice witness_advice;  // witness_advice.cpp
+  SlotSet taken_slots;              // proc_takeover.cpp: on the way into a shard of this node's own
+  Takeovers takeovers;              // proc_takeover.cpp
+  std::uint64_t dropped_bytes = 0;  // discarded_writes.cpp
+  bool copy_left = false;           // core.cpp: of the shard whose replica it was: RESET drops the keys
+  WitnessAdvice witness_advice;     // witness_advice.cpp
 
   // ---- slots on their way ----
   SlotJobs slot_jobs;           // slot_jobs.cpp
@@ -228,11 +225,7 @@ struct Machine : ShardLife {
   void send(const NodeId& to, const CoreMessage& message);
   void send(const NodeId& to, const MigrationMessage& message);
   bool speaks_for_another(const NodeId& from, const ShardId& shard) const;  // a member of it, and not of ours
-  bool has_own_data() const;  // what is in the data set, old or new, is this shard's
-  bool lacks_data() const;    // readers would find nothing of its shard here yet
-  // As after a restart of the shard: what was loaded counts as its data, if it is of this shard and it is
-  // known how old it is. Of any age: what there is counts, since nobody has more.
-  EngineReport loaded_report(bool of_any_age = false) const;
+  bool lacks_data() const;                      // readers would find nothing of its shard here yet
   std::vector<NodeId> reachable_peers() const;  // other members of this shard that are not FAIL
   // One at a time, also of this node's fence; false: another one is in the log's hands.
   bool propose(contract::Batch batch, Then then);
@@ -394,6 +387,7 @@ void enforce_role(Machine& m);
 void on_report(Machine& m, const EngineReport& report);
 void leave_shard(Machine& m, const ShardId& next);
 void finish_leaving(Machine& m);
+void forget_previous_copy(Machine& m);
 void stop_serving(Machine& m);
 // Of this primary's stream, what no failover can lose because its predecessor has it, too.
 std::uint64_t inherited(const Machine& m);

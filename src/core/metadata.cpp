@@ -20,13 +20,18 @@ struct Mark {  // a field of a node's info that is left out unless it holds
   const char *name, *value;
   bool NodeInfo::*field;
 };
-constexpr Mark marks[] = {
-    {"flags", "nofailover", &NodeInfo::no_failover},  {"confirms", "yes", &NodeInfo::confirms},
-    {"tells", "link", &NodeInfo::tells_link},         {"names", "keys", &NodeInfo::names_keys},
-    {"takes", "strings", &NodeInfo::takes_strings},   {"hears", "tcp", &NodeInfo::deaf},
-    {"knows", "wishes", &NodeInfo::takes_wishes},     {"slots", "no", &NodeInfo::slotless},
-    {"arbiter", "yes", &NodeInfo::arbiter},           {"compares", "versions", &NodeInfo::compares_versions},
-    {"functions", "yes", &NodeInfo::brings_functions}};
+constexpr Mark marks[] = {{"flags", "nofailover", &NodeInfo::no_failover},
+                          {"confirms", "yes", &NodeInfo::confirms},
+                          {"tells", "link", &NodeInfo::tells_link},
+                          {"names", "keys", &NodeInfo::names_keys},
+                          {"takes", "strings", &NodeInfo::takes_strings},
+                          {"hears", "tcp", &NodeInfo::deaf},
+                          {"knows", "wishes", &NodeInfo::takes_wishes},
+                          {"slots", "no", &NodeInfo::slotless},
+                          {"arbiter", "yes", &NodeInfo::arbiter},
+                          {"compares", "versions", &NodeInfo::compares_versions},
+                          {"functions", "yes", &NodeInfo::brings_functions},
+                          {"loads", "files", &NodeInfo::loads_files}};
 
 std::optional<std::uint16_t> parse_port(std::string_view text) {
   const auto number = parse_number(text, 65'535);
@@ -59,6 +64,7 @@ bool take_field(NodeInfo& info, std::string_view name, std::string_view value) {
   if (name == "ctls") return port(info.client_tls_port);
   if (name == "sentinel") return port(info.sentinel_port);
   if (name == "reign") info.loaded_reign = parse_number(value, epoch_max).value_or(0);
+  if (name == "origin") info.origin = parse_version(value).value_or(DataVersion{});
   if (name == "brings") info.brings_keys = value == "keys";
   for (const auto& mark : marks) {
     if (name == mark.name) info.*mark.field = value == mark.value;
@@ -163,6 +169,7 @@ std::string node_info_text(const NodeInfo& info) {
   if (info.client_tls_port != 0) text += " ctls=" + std::to_string(info.client_tls_port);
   if (info.sentinel_port != 0) add("sentinel", std::to_string(info.sentinel_port));
   if (info.loaded_reign != 0) add("reign", std::to_string(info.loaded_reign));
+  if (info.origin.known()) add("origin", version_text(info.origin));
   if (info.brings_keys) add("brings", *info.brings_keys ? "keys" : "nothing");
   for (const auto& mark : marks) {
     if (info.*mark.field) add(mark.name, mark.value);

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "base/ids.hpp"
+#include "core/data/data_version.hpp"
 #include "core/slots/claims.hpp"
 #include "core/slots/slot_ranges.hpp"
 
@@ -41,6 +42,8 @@ struct NodeInfo {
   bool arbiter = false;
   std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has formed
   bool brings_functions = false;      // into a set that forms
+  bool loads_files = false;           // It has just started, and is loading its dump or append-only file.
+  DataVersion origin{};               // of a primary: the version that it had when it became the primary
   std::uint16_t sentinel_port = 0;
   std::uint64_t loaded_reign = 0;  // while it has only what it loaded (EngineReport)
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;

@@ -39,11 +39,6 @@ void take_up_primaryship(Machine& m) {
                                 ", config epoch " + std::to_string(m.epochs.own));
 }
 
-void has_newest(Machine& m) {
-  m.engine.ran_on = m.engine.of_shard = true;
-  m.engine.data_of = m.view.own_shard();
-}
-
 // The link to a primary may still be up when the log names the next one.
 std::uint64_t reign_of_data(const Machine& m) {
   const auto& named = m.log.primaryship();
@@ -58,9 +53,8 @@ void weigh_data(Machine& m) {
   auto& e = m.engine;
   // Ordered in this shard: right after a move the link to the former primary is still up.
   const bool follows = e.report.is_replica && std::holds_alternative<Follow>(e.last_role);
-  const bool in_sync = follows && e.report.link_up && e.report.completed_sync;
-  if (in_sync) has_newest(m);
-  if (e.report.is_replica && e.report.sync_in_progress) e.of_shard = false;
+  const bool in_sync = follows && e.report.link_up;
+  if (in_sync) m.copy.on_in_sync();
   const bool serves = m.primary_here && !e.report.is_replica;
   const KnowHistory known{e.report.history, m.view.own_shard(), reign_of_data(m)};
   if ((!serves && !in_sync) || known.history.empty() || e.told == known) return;
@@ -73,16 +67,13 @@ void weigh_data(Machine& m) {
 void note_absence(Machine& m) {
   auto& e = m.engine;
   const auto& named = m.log.primaryship();
-  if (!named || !VSWIM_RULE(absence)) return;
+  if (!named) return;
   const auto* followed = std::get_if<Follow>(&e.last_role);
-  const bool current = m.primary_here ||
-                       (e.ran_on && followed != nullptr && followed->primary == named->node) ||
-                       (e.ran_on && follows_outside(m));
-  if (e.named != named->node) e.missed = e.data_of && m.now > e.current_until + m.settings.lease_ttl * 2;
+  const bool follows = (followed != nullptr && followed->primary == named->node) || follows_outside(m);
+  if (e.named != named->node) m.copy.on_primary_named(m.now);
   e.named = named->node;
-  if (!current) return;
-  e.missed = false;
-  if (m.leased()) e.current_until = m.lease.until;
+  if (m.primary_here || (m.copy.is_current() && follows))
+    m.copy.on_up_to_date(m.leased() ? m.lease.until : Instant::long_ago());
 }
 
 template <class Role>
@@ -99,7 +90,7 @@ void promote(Machine& m) {
   m.note(NoteLevel::notice, "promoted: the settled log and a live lease make this node primary");
   const auto* followed = std::get_if<Follow>(&m.engine.last_role);
   if (followed != nullptr) {  // whoever was followed outside is none of those that could take over
-    const bool of_member = m.engine.ran_on && !followed->primary.is_nil();
+    const bool of_member = m.copy.is_current() && !followed->primary.is_nil();
     m.heritage = {of_member ? std::optional(followed->primary) : std::nullopt};
   }
   order(m, Promote{});
@@ -128,14 +119,9 @@ void follow(Machine& m, const NodeId& primary) {
   m.note(NoteLevel::notice, "following " + m.name_of(primary) + " as its replica");
   on_new_primary(m);
   tell_that_another_has_them(m);
-  const bool newly = last == nullptr || last->primary != primary;
-  // Not after a restart, which may have brought back less.
-  const bool handed_over = m.engine.ran_on && m.log.primaryship()->handed_over_by == m.view.self();
-  const bool has_all = newly ? handed_over || keeps_confirmed(m) : last->has_all;
-  if (newly) m.engine.ran_on = false;  // until in sync with this one
-  if (newly && !m.engine.report.is_replica)
-    m.engine.report.completed_sync = has_all;  // as the engine will say
-  order(m, Follow{primary, endpoint.ip, port, has_all});
+  if (last == nullptr || last->primary != primary)
+    m.copy.on_new_primary(m.log.primaryship()->handed_over_by == m.view.self() || keeps_confirmed(m));
+  order(m, Follow{primary, endpoint.ip, port});
 }
 
 // A primary of another cluster, until that one's slots are here.
@@ -145,8 +131,8 @@ void follow_outside(Machine& m, const ServerAddress& primary) {
       last != nullptr && last->primary.is_nil() && last->host == primary.host && last->port == primary.port;
   if (same && (m.engine.report.is_replica || m.now < m.engine.last_role_at + repeat_after)) return;
   m.note(NoteLevel::notice, "following " + primary.text() + " of the other cluster");
-  if (!same) m.engine.ran_on = false;  // until in sync with this one
-  order(m, Follow{{}, primary.host, primary.port, false});
+  if (!same) m.copy.on_new_primary(false);
+  order(m, Follow{{}, primary.host, primary.port});
 }
 
 }  // namespace
@@ -209,7 +195,7 @@ void update_rights(Machine& m) {
     m.dirty = true;
     advise_rank(m);  // leadership of the log follows the primary
   }
-  if (now_primary) has_newest(m);
+  if (now_primary) m.copy.on_serving();
 }
 
 // A replica that was in sync with both may take over, too, and lack what this node alone got.
@@ -225,34 +211,35 @@ void on_report(Machine& m, const EngineReport& report) {
   auto& e = m.engine;
   const bool lacked = m.lacks_data();
   if (!e.known || e.report.is_replica != report.is_replica) m.dirty = true;
+  if (e.report.loading != report.loading || e.report.origin != report.origin) m.unpublished = true;
   e.report = report;
-  if (m.lacks_data() != lacked) m.dirty = true;
+  m.copy.on_report(report);
   e.reported_at = m.now;
   ++e.reports;
   e.known = true;
   const bool link_lost = report.is_replica && !report.link_up;
   e.link_lost_at = link_lost ? std::optional(e.link_lost_at.value_or(m.now)) : std::nullopt;
   // Who has just stepped down never had a link that it could have lost: the server does not count its time.
-  const auto* followed = std::get_if<Follow>(&e.last_role);
-  if (followed != nullptr && followed->has_all && !e.ran_on && report.is_replica && !report.link_up &&
-      report.down_since_ms == 0)
+  if (m.copy.is_behind() && link_lost && report.down_since_ms == 0)
     e.report.down_since_ms = static_cast<std::uint64_t>((m.now - e.last_role_at).ms());
   weigh_data(m);
+  if (m.lacks_data() != lacked) m.dirty = true;
   advise_rank(m);  // who may stand since a moment ago need not wait behind all others
 }
 
 // What there is is the former shard's from now on.
 void leave_shard(Machine& m, const ShardId& next) {
   auto& e = m.engine;
-  const auto& own = m.view.own_shard();
-  if (e.first_shard.is_nil()) e.first_shard = own.is_nil() ? next : own;
-  if (next == own) return;
-  e.of_shard = e.report.completed_sync = false;
+  m.copy.on_shard(next);
+  if (next == m.view.own_shard()) return;
+  e.told.reset();
   if (!std::holds_alternative<Follow>(e.last_role)) return;
   e.last_role = Detach{"this node moves to another shard"};
   e.last_role_at = m.now;
   e.leaving = true;
 }
+
+void forget_previous_copy(Machine& m) { m.copy.forget_previous(); }
 
 void finish_leaving(Machine& m) {
   if (!m.engine.leaving || client_waits_for_move(m)) return;

@@ -64,6 +64,8 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   info.brings_functions = info.brings_keys.has_value() && m.engine.report.loaded_functions;
   info.loaded_reign = standing_reign(m);
   info.compares_versions = true;
+  info.loads_files = is_loading_files(m);
+  if (m.primary_here) info.origin = m.engine.report.origin;
   info.deaf = status::is_deaf(m);
   desired[key_text(NodeInfoKey{self})] = node_info_text(info);
   if (!m.primary_here) return desired;
@@ -137,6 +139,9 @@ void publish_offset(Machine& m) {
 void delete_shard_registers(Machine& m, const ShardId& shard) {
   contract::Batch batch;
   delete_others(m, shard, batch, [](auto&&...) { return false; });
+  const auto dropped = status::dropped_key(shard);
+  if (const auto revision = m.view.global().revision(dropped))
+    batch.push_back({dropped, std::nullopt, revision});
   if (!batch.empty()) write_gossip(m, contract::Scope::global, std::move(batch));
 }
 

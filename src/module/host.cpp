@@ -257,7 +257,8 @@ void Host::feed_core(Instant now) {
 
 void Host::report_engine(Instant now) {
   report_wanted_ = false;
-  const core::EngineReport report = engine_.report(now);
+  core::EngineReport report = engine_.report(now);
+  report.uses_other_databases = keys_.has_foreign_database && !slotless_ && !other_databases().empty();
   next_beat_ = now + (report == reported_ ? idle_interval : pulse_interval);
   reported_ = report;
   situation_.native_replica = engine_.native_replica();

@@ -129,6 +129,8 @@ NodeIndex Cluster::add_node() {
   config.rebalance = settings_.rebalance;
   config.serve_without_majority = settings_.serve_without_majority;
   config.confirms = settings_.confirms;
+  config.persistence = settings_.persistence;
+  config.slots = settings_.slots;
   config.needs_replica = settings_.needs_replica;
   for (std::uint32_t seed = 0; seed < settings_.seeds; ++seed) config.seeds.push_back(bus_address(seed));
   nodes_.push_back(std::make_unique<Node>(config, surroundings(), Rng(rng_.next())));

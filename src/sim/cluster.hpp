@@ -34,7 +34,9 @@ struct ClusterSettings {
   bool serve_without_majority = false;
   bool confirms = false;       // clients want to know that no failover loses their writes
   bool needs_replica = false;  // and are told so only of what a replica has, too
-  std::uint32_t seeds = 0;     // the first so many machines as everybody's seeds
+  Persistence persistence = Persistence::dump;
+  bool slots = true;        // If not, all servers keep one data set.
+  std::uint32_t seeds = 0;  // the first so many machines as everybody's seeds
 };
 
 class Cluster {

@@ -14,21 +14,26 @@ constexpr Duration link_timeout = seconds(4);
 constexpr Duration ping_interval = seconds(1);
 constexpr Duration sync_retry = milliseconds(300);
 constexpr std::int64_t transfer_ms_max = 800;
+constexpr std::uint64_t rewrite_ms_max = 5'000;
 constexpr std::uint32_t ping_size = 14;
 constexpr std::size_t exported_keys_max = 8;  // so that a copy takes several turns
 }  // namespace
 
-Engine::Engine(std::optional<EngineImage> loaded, WorldTime now, Rng rng) : rng_(rng) {
+Engine::Engine(std::optional<EngineImage> loaded, WorldTime now, Rng rng, Persistence persistence)
+    : rng_(rng), persistence_(persistence) {
   history_ = rng_.id<NodeId>().hex();
   loading_until_ = now;
   link_down_since_ = now;
   if (!loaded) return;
-  history_ = loaded->history;
-  offset_ = loaded->offset;
+  if (persistence_ == Persistence::dump) {
+    history_ = loaded->history;
+    offset_ = loaded->offset;
+  }
   loaded_of_ = loaded->of;
   if (loaded_of_) {
-    loaded_ = {history_, loaded->term, offset_};
-    known_ = {history_, *loaded_of_, loaded->term};
+    loaded_ = origin_ = loaded->version;
+    start_ = written_ = offset_;
+    known_ = {history_, *loaded_of_, loaded_.term};
   }
   replace_data(std::move(loaded->data));
   loading_until_ = now + milliseconds(static_cast<std::int64_t>(rng_.below(300)));
@@ -50,7 +55,8 @@ void Engine::apply(WorldTime now, const core::EngineAction& action) {
                    replace_data({});
                    history_ = rng_.id<NodeId>().hex();
                    previous_history_.clear();
-                   offset_ = 0;
+                   offset_ = written_ = 0;
+                   origin_ = {};
                    backlog_.clear();
                    synced_ = false;
                  },
@@ -75,10 +81,19 @@ void Engine::apply(WorldTime now, const core::EngineAction& action) {
              action);
 }
 
+// A history to which nothing has been written has the version of its origin.
+core::DataVersion Engine::version_at(std::uint64_t offset) const {
+  if (origin_.known() && offset == start_) return origin_;
+  return {history_, known_.history == history_ ? known_.reign : 0, offset};
+}
+
 EngineImage Engine::image() const {
-  const bool known = known_.history == history_;
-  return {history_, offset_, known ? std::optional(known_.shard) : std::nullopt, data_,
-          known ? known_.reign : 0};
+  if (before_rewrite_) return *before_rewrite_;
+  const auto of = known_.history == history_ ? std::optional(known_.shard) : std::nullopt;
+  if (persistence_ == Persistence::dump) return {history_, offset_, of, data_, version_at(offset_)};
+  auto version = version_at(written_);
+  version.final |= role_ == EngineRole::primary && version.history == history_;
+  return {"", 0, of, data_, version};
 }
 
 void Engine::drop(const std::vector<core::Slot>& slots) {
@@ -129,9 +144,8 @@ void Engine::follow(WorldTime now, const core::Follow& action) {
   if (same) return;
   exports_.clear();
   // A primary that gave something away, and a replica that was cut loose, have to complete a sync before they
-  // count as holders of the history they follow from now on; not who handed over in a plan.
-  const bool was_primary = role_ == EngineRole::primary;
-  if (was_primary ? gave_ : !followed_) synced_ = action.has_all && (was_primary || synced_);
+  // count as holders of the history they follow from now on.
+  if (role_ == EngineRole::primary ? gave_ : !followed_) synced_ = false;
   gave_ = false;
   role_ = EngineRole::replica;
   followed_ = action;
@@ -141,8 +155,9 @@ void Engine::follow(WorldTime now, const core::Follow& action) {
 
 void Engine::fence_off(WorldTime now) {
   outgoing_.clear();
-  constexpr bool has_all = true;  // the data set is this shard's until another primary is followed
-  follow(now, core::Follow{{}, "", 0, has_all});
+  const bool had_data = synced();
+  follow(now, core::Follow{{}, "", 0});
+  synced_ = had_data;  // the data set is this shard's until another primary is followed
 }
 
 void Engine::promote() {
@@ -163,8 +178,16 @@ void Engine::begin_history() {
   if (gave_) return;
   previous_history_ = history_;
   previous_history_end_ = offset_;
-  history_ = rng_.id<NodeId>().hex();
+  rename_history(rng_.id<NodeId>().hex());
   gave_ = true;
+}
+
+void Engine::rename_history(std::string history) {
+  if (history == history_) return;
+  origin_ = version_at(offset_);
+  if (origin_.term == 0) origin_ = {};
+  start_ = written_ = offset_;
+  history_ = std::move(history);
 }
 
 void Engine::drop_link(WorldTime now) {
@@ -221,6 +244,7 @@ core::FeedReport Engine::feed() const {
 
 void Engine::take(const ReplicatedWrite& write) {
   offset_ = write.start + write.size;
+  if (!write.key.empty()) written_ = offset_;
   backlog_.push_back(write);
   if (backlog_.size() > backlog_writes_max) backlog_.pop_front();
 }
@@ -232,6 +256,7 @@ void Engine::replace_data(DataSet data) {
 }
 
 void Engine::on_tick(WorldTime now) {
+  if (now >= rewritten_at_) before_rewrite_.reset();
   if (role_ == EngineRole::primary && !replicas_.empty() && now - last_ping_ >= ping_interval) {
     last_ping_ = now;
     replicate("", std::nullopt, ping_size);
@@ -280,7 +305,7 @@ void Engine::on_message(WorldTime now, NodeIndex from, const EngineMessage& mess
                  [](const SyncRefused&) {},
                  [&](const SyncPartial& partial) {
                    if (role_ != EngineRole::replica || partial.session != session_) return;
-                   history_ = partial.history;
+                   rename_history(partial.history);
                    link_up_ = synced_ = true;
                    link_heard_ = now;
                    ++syncs_.partial;
@@ -326,9 +351,14 @@ void Engine::on_stream(WorldTime now, const StreamWrite& stream) {
 void Engine::finish_full_sync(WorldTime now) {
   if (!data_.empty() && transfer_->data.empty()) ++syncs_.wiped;
   ++syncs_.full;
+  if (persistence_ == Persistence::append_only) {
+    before_rewrite_ = image();
+    rewritten_at_ = now + milliseconds(static_cast<std::int64_t>(rng_.below(rewrite_ms_max)));
+  }
+  origin_ = {};
   history_ = transfer_->history;
   previous_history_.clear();
-  offset_ = transfer_->offset;
+  offset_ = written_ = transfer_->offset;
   backlog_.clear();
   replace_data(std::move(transfer_->data));
   transfer_.reset();
@@ -346,12 +376,14 @@ core::EngineReport Engine::report(WorldTime now) const {
   report.loading = now < loading_until_;
   report.offset = offset_;
   report.history = history_;
-  report.completed_sync = !report.is_replica || synced_;
+  report.version = version_at(offset_);
+  if (!report.is_replica) report.origin = origin_;
   report.down_since_ms =
       report.is_replica && !link_up_ ? static_cast<std::uint64_t>((now - link_down_since_).ms()) : 0;
   report.keys = data_.size();
   report.loaded = loaded_;
   report.loaded_of = loaded_of_;
+  report.loaded_append_only = persistence_ == Persistence::append_only;
   report.replicas = role_ == EngineRole::primary ? static_cast<std::uint32_t>(replicas_.size()) : 0;
   return report;
 }

@@ -25,12 +25,14 @@ namespace vswim::sim {
 
 enum class EngineRole : std::uint8_t { primary, replica };  // as a server: primary unless told to follow
 
-struct EngineImage {  // what a dump file holds
-  std::string history;
-  std::uint64_t offset = 0;
+enum class Persistence : std::uint8_t { dump, append_only };
+
+struct EngineImage {          // what a server's file holds
+  std::string history;        // An append-only file keeps neither this
+  std::uint64_t offset = 0;   // nor this.
   std::optional<ShardId> of;  // whose data, where KnowHistory told of this history
   DataSet data;
-  std::uint64_t term = 0;  // in which the history was first seen
+  core::DataVersion version{};  // as the files beside the state file tell it
 };
 
 class Engine {
@@ -42,8 +44,10 @@ class Engine {
     EngineMessage message;
   };
 
-  Engine(std::optional<EngineImage> loaded, WorldTime now, Rng rng);
+  Engine(std::optional<EngineImage> loaded, WorldTime now, Rng rng,
+         Persistence persistence = Persistence::dump);
 
+  void load_until(WorldTime end) { loading_until_ = end; }
   void apply(WorldTime now, const core::EngineAction& action);
   // `may_feed`: Core::may_feed at this very moment (rule I22).
   void on_message(WorldTime now, NodeIndex from, const EngineMessage& message, bool may_feed);
@@ -71,6 +75,8 @@ class Engine {
   EngineImage image() const;
   // It has what it loaded, and Core has not made that newer by serving or a sync.
   bool as_loaded() const { return loaded_.known() && !newer_; }
+  // It is a primary, or has completed a sync since it last was one or since a full sync began.
+  bool synced() const { return role_ == EngineRole::primary || synced_; }
   EngineRole role() const { return role_; }
   const DataSet& data() const { return data_; }
   bool exports(core::Slot slot) const;
@@ -86,6 +92,8 @@ class Engine {
   void follow(WorldTime now, const core::Follow& action);
   void promote();
   void begin_history();
+  void rename_history(std::string history);
+  core::DataVersion version_at(std::uint64_t offset) const;
   void drop_link(WorldTime now);
   void replicate(const std::string& key, std::optional<std::string> value, std::uint32_t size);
   void take(const ReplicatedWrite& write);
@@ -101,10 +109,17 @@ class Engine {
   void import(const core::ImportKeys& action);
 
   Rng rng_;
+  Persistence persistence_;
   EngineRole role_ = EngineRole::primary;
   std::string history_, previous_history_;
   std::uint64_t offset_ = 0, previous_history_end_ = 0;
   core::DataVersion loaded_;
+  core::DataVersion origin_;   // The version when the history began,
+  std::uint64_t start_ = 0;    // at this offset.
+  std::uint64_t written_ = 0;  // the offset behind the last write, without the PINGs that followed
+  // After a full sync the append-only file keeps the old data until it has been rewritten.
+  std::optional<EngineImage> before_rewrite_;
+  WorldTime rewritten_at_;
   bool synced_ = false;  // as a replica: has completed a sync of the shard's history, in this life
   bool gave_ = false;    // as a primary: has written or fed a replica
   std::optional<ShardId> loaded_of_;

@@ -93,8 +93,10 @@ bool all_serve(Cluster& cluster, const Formed& formed) {
 bool replicas_follow(Cluster& cluster, const Formed& formed) {
   for (NodeIndex index = 0; index < cluster.size(); ++index) {
     if (!cluster.node(index).alive()) return false;
+    const bool placed = std::ranges::find(formed.ids, cluster.shard_of(index)) != formed.ids.end();
+    if (!placed && !cluster.settings().slots) return false;
     if (cluster.serves(index)) continue;  // perhaps alone, where a move that could not be finished left it
-    if (std::ranges::find(formed.ids, cluster.shard_of(index)) == formed.ids.end()) return false;
+    if (!placed) return false;
     const auto report = cluster.node(index).engine().report(cluster.now());
     if (!report.is_replica || !report.link_up) return false;
   }
@@ -121,7 +123,8 @@ Formed form(Cluster& cluster, const Shape& shape) {
   for (const auto& shard : formed.shards) formed.ids.push_back(cluster.shard_of(shard[0]));
   if (!assign_slots(cluster, formed, formed.stage) || !meet(cluster, formed.stage)) return formed;
   for (const auto& shard : formed.shards) {
-    for (std::size_t i = 1; i < shard.size(); ++i) {
+    // The servers of a set become replicas by themselves.
+    for (std::size_t i = 1; i < shard.size() && cluster.settings().slots; ++i) {
       if (!insist(cluster, shard[i], {"REPLICATE", cluster.node(shard[0]).id().hex()}, formed.stage))
         return formed;
     }

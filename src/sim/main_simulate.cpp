@@ -49,6 +49,8 @@ int usage() {
       "  --losses 1|2          how many voters a shard may lose at once\n"
       "  --forming             fresh servers that form a cluster by themselves\n"
       "  --confirmed           clients that want confirmed writes\n"
+      "  --append-only         servers keep append-only files instead of dumps\n"
+      "  --set                 two to five servers keep one data set without slots\n"
       "  --mutate NAME|list    (mutation build) without this rule, up to the first red seed or two minutes\n"
       "others:\n"
       "  --until INVARIANT     ends at the first seed that breaks it\n"
@@ -99,6 +101,10 @@ std::optional<Options> parse(int count, char** words) {
       options.run.confirms = true;
     } else if (word == "--returns-with-less") {
       options.run.returns_with_less = true;
+    } else if (word == "--append-only") {
+      options.run.persistence = sim::Persistence::append_only;
+    } else if (word == "--set") {
+      options.run.slots = false;
     } else if (word == "--at-writes") {
       options.run.at_writes = true;
     } else if (i + 1 >= count || !take_option(options, word, words[++i])) {

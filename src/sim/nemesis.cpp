@@ -173,7 +173,7 @@ bool Nemesis::may_lose_data(NodeIndex index) {
     if (cluster_->shard_of(other) != cluster_->shard_of(index)) continue;
     if (cluster_->is_leaving(other)) continue;  // with its copy
     const auto report = cluster_->node(other).engine().report(cluster_->now());
-    if (report.completed_sync && report.link_up) return true;
+    if (report.link_up) return true;
   }
   return false;
 }

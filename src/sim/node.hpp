@@ -44,6 +44,8 @@ struct NodeConfig {
   bool rebalance = false;
   bool confirms = false;  // its clients want to know that no failover loses their writes
   bool needs_replica = false;
+  Persistence persistence = Persistence::dump;
+  bool slots = true;  // If not, the server belongs to one data set.
 };
 
 struct Traps {                               // faults that wait for their moment
@@ -75,9 +77,10 @@ struct Surroundings {
 };
 
 struct StartOptions {
-  bool with_data = true;   // the engine loads what its dump file holds
-  bool exact_data = true;  // up to the last write (otherwise to the last periodic save)
-  bool damaged = false;    // a record of the state file has rotted: the start has to be refused
+  bool with_data = true;            // the engine loads what its dump file holds
+  bool exact_data = true;           // up to the last write (otherwise to the last periodic save)
+  bool damaged = false;             // a record of the state file has rotted: the start has to be refused
+  std::optional<Duration> loading;  // how long the engine loads its file; drawn if it is absent
   std::int64_t rate_error_ppm = 0;
 };
 

@@ -23,6 +23,8 @@ core::Settings core_settings(const NodeConfig& config) {
   settings.replica_no_failover = config.replica_no_failover;
   settings.serve_without_majority = config.serve_without_majority;
   settings.advises_witnesses = config.advises_witnesses;
+  settings.slots = config.slots;
+  settings.takes_wishes = !config.slots;  // A set gives its data only to servers that say so.
   settings.shards = config.shards;
   settings.replicas = config.replicas;
   settings.rebalance = config.rebalance;
@@ -33,8 +35,7 @@ core::Settings core_settings(const NodeConfig& config) {
 
 bool changed(const core::EngineReport& a, const core::EngineReport& b) {
   return a.is_replica != b.is_replica || a.link_up != b.link_up || a.sync_in_progress != b.sync_in_progress ||
-         a.loading != b.loading || a.completed_sync != b.completed_sync || a.history != b.history ||
-         a.replicas != b.replicas;
+         a.loading != b.loading || a.history != b.history || a.replicas != b.replicas;
 }
 }  // namespace
 

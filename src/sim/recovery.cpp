@@ -159,7 +159,7 @@ bool Recovery::holds_data(const Nodes& nodes, const ShardId& shard) {
                         (report.is_replica && cluster_->oracle().was_away(index, shard)) ||
                         awaits_confirmed(nodes, index);
     const bool ran = report.is_replica || report.offset > 0 || node.core().routing().primary_here;
-    return ((report.completed_sync && ran) || node.engine().as_loaded()) && report.keys > 0 && !barred;
+    return ((node.engine().synced() && ran) || node.engine().as_loaded()) && report.keys > 0 && !barred;
   });
 }
 
@@ -265,7 +265,7 @@ void Recovery::give_up_lost_data(const ShardId& shard) {
     const auto& node = cluster_->node(index);
     if (node.provider().shard_id() != shard || node.core().routing().primary_here) continue;
     const auto report = node.engine().report(cluster_->now());
-    const bool of_another = !report.completed_sync && report.loaded_of && *report.loaded_of != shard;
+    const bool of_another = !node.engine().synced() && report.loaded_of && *report.loaded_of != shard;
     const auto has = of_another ? decltype(most){} : std::pair(report.keys, report.loaded.offset);
     if (!best || has > most) best = index, most = has;
   }
@@ -408,16 +408,17 @@ std::string Recovery::describe_shard(const ShardId& shard) {
     for (const auto& status : node.provider().seat_statuses()) {
       if (status.shard != shard) continue;
       const auto report = node.engine().report(cluster_->now());
-      text +=
-          node_name(index) + (healthy_.contains(index) ? "" : " (broken)") +
-          (node.provider().shard_id() == shard ? "" : " elsewhere") +
-          (node.core().routing().primary_here ? " primary" : "") + (report.is_replica ? " replica" : "") +
-          (report.completed_sync ? " synced" : " never-synced") + " offset " + std::to_string(report.offset) +
-          (node.seen().leased(cluster_->now()) ? " leased" : "") + (status.ended ? " ended" : "") +
-          (status.leading ? " leads" : "") + (status.leader_active ? " active" : "") + " epoch " +
-          std::to_string(status.configuration.epoch.value) + " voters " + voters_text(status.configuration) +
-          (status.sealed ? " sealed" : "") + " committed " + std::to_string(status.committed) + " settled " +
-          std::to_string(status.settled) + " shown " + std::to_string(status.shown) + "; ";
+      text += node_name(index) + (healthy_.contains(index) ? "" : " (broken)") +
+              (node.provider().shard_id() == shard ? "" : " elsewhere") +
+              (node.core().routing().primary_here ? " primary" : "") + (report.is_replica ? " replica" : "") +
+              (node.engine().synced() ? " synced" : " never-synced") + " offset " +
+              std::to_string(report.offset) + (node.seen().leased(cluster_->now()) ? " leased" : "") +
+              (status.ended ? " ended" : "") + (status.leading ? " leads" : "") +
+              (status.leader_active ? " active" : "") + " epoch " +
+              std::to_string(status.configuration.epoch.value) + " voters " +
+              voters_text(status.configuration) + (status.sealed ? " sealed" : "") + " committed " +
+              std::to_string(status.committed) + " settled " + std::to_string(status.settled) + " shown " +
+              std::to_string(status.shown) + "; ";
     }
   }
   return text;

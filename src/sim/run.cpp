@@ -48,6 +48,12 @@ Shape draw_shape(Rng& rng) {
   return shape;
 }
 
+Shape draw_set(Rng& rng) {
+  Shape shape;
+  shape.data_nodes = {2 + static_cast<std::uint32_t>(rng.below(4))};
+  return shape;
+}
+
 // One seed on its way; the phases share what it has made.
 class Run {
  public:
@@ -64,7 +70,9 @@ class Run {
     world.tolerated_losses = settings_.tolerated_losses;
     world.confirms = settings_.confirms;
     world.needs_replica = settings_.seed % 2 == 0;
-    const Shape shape = draw_shape(rng_);
+    world.persistence = settings_.persistence;
+    world.slots = settings_.slots;
+    const Shape shape = settings_.slots ? draw_shape(rng_) : draw_set(rng_);
     Profile profile = draw_profile(rng_, world.lease_ttl);
     if (settings_.at_writes) profile.crashes = profile.changes = profile.traps.crash_at_writes = true;
     profile.returns_with_less = settings_.seed % returns_every == returns_seed || settings_.returns_with_less;

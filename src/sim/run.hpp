@@ -19,6 +19,8 @@ struct RunSettings {
   std::uint32_t tolerated_losses = 1;     // 2: shards have two more witnesses
   bool returns_with_less = false;  // in every world primaries do, while no replica can say that it has more
   bool confirms = false;           // clients want to know that no failover loses their writes
+  Persistence persistence = Persistence::dump;
+  bool slots = true;  // If not, the servers keep one data set.
 };
 
 struct RunResult {

@@ -177,6 +177,7 @@ void Workload::move_replica() {
 // administrator changes his mind.
 void Workload::migrate_slots() {
   const auto& ids = formed_->ids;
+  if (ids.size() < 2) return;
   const auto from = rng_.below(ids.size());
   const auto to = (from + 1 + rng_.below(ids.size() - 1)) % ids.size();
   const auto source = cluster_->primary_of(ids[from]);
@@ -250,6 +251,7 @@ void Workload::move_slot() {
 // A slot that nobody owns is given to two shards: both logs may say yes before either has heard of the other.
 void Workload::contest_slot() {
   const auto& ids = formed_->ids;
+  if (ids.size() < 2) return;
   // One that holds a client's key, against the shard that has it: keys that go too early are what it is
   // about.
   const auto contested = core::key_slot("key:" + std::to_string(rng_.below(client_keys)));

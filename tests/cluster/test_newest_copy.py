@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Restarts, shutdowns and healed partitions never replace the newest copy of a shard's data with an older one."""
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -10,6 +11,7 @@ import pytest
 from clusters import survives_a_loss
 from harness import Cluster, Server, check, equal, load_keys, main, missing_keys, wait_until
 from network import Network
+from resp import tag_of
 from sets import DataSet
 
 pytestmark = pytest.mark.module_only("natively, a primary that restarts overwrites its replicas")
@@ -33,6 +35,19 @@ def fail_over(data, replica):
     replica.call("SWIM.CLUSTER", "FAILOVER")
     wait_until(lambda: replica.role() == "master", f"{replica} is promoted")
     data.wait_whole()
+
+
+def fail_over_without_last_write(data):
+    """Returns the killed primary, which alone has the key `last` in its files, and its successor."""
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+    primary.call("SET", "last", "x" * 1000)
+    primary.call("SAVE")
+    primary.kill()
+    wait_until(lambda: replica.role() == "master", f"{replica} is promoted")
+    return primary, replica
 
 
 def restart(cluster, data):
@@ -125,6 +140,94 @@ def test_consumed_jobs_do_not_come_back(files):
         equal([server.call("LLEN", "jobs") for server in data.servers], [0] * 3, "jobs after the restart")
 
 
+@pytest.mark.parametrize("files", [DUMPS, APPEND_ONLY], ids=["dumps", "append_only"])
+def test_a_newer_file_wins_although_it_has_no_keys(files):
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=DUMPS, of=cluster.servers).start()
+        primary, (replica,) = data.primary(), data.replicas()
+        replica.config |= files
+        shut_down(replica)
+        data.start()
+        if files is APPEND_ONLY:
+            cluster.wait_on_disk([replica])
+        write(data, "RPUSH", "jobs", "a")
+        primary.call("SAVE")
+        write(data, "LPOP", "jobs")
+        shut_down(replica)
+        restart(cluster, data)
+        equal([server.call("LLEN", "jobs") for server in data.servers], [0, 0], "jobs after the restart")
+
+
+def test_a_replica_that_ran_on_wins_although_it_has_no_keys():
+    data = DataSet(2, 0, config=DUMPS).start()
+    primary = data.primary()
+    write(data, "RPUSH", "jobs", "a")
+    primary.call("SAVE")
+    write(data, "LPOP", "jobs")
+    primary.kill_keeper()  # Without its vote there is no failover before the primary is back.
+    primary.kill()
+    primary.start()
+    data.wait_whole()
+    equal([server.call("LLEN", "jobs") for server in data.servers], [0, 0], "jobs after the restart")
+
+
+def test_an_append_only_file_that_was_cut_short_gives_way():
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=APPEND_ONLY, of=cluster.servers).start()
+        cluster.wait_on_disk(data.servers)
+        write(data, "SET", "key", "old")
+        (log,) = data.primary().folder.glob("appendonlydir/*.incr.aof")
+        (marks,) = data.primary().folder.glob("*.marks")
+        length = log.stat().st_size
+        write(data, "SET", "key", "new" * 100)
+        wait_until(lambda: f" {log.stat().st_size} ".encode() in marks.read_bytes(), "the write is marked")
+        cluster.kill()
+        os.truncate(log, length + 10)
+        restart(cluster, data)
+        equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
+
+
+@pytest.mark.parametrize("files", [DUMPS, APPEND_ONLY], ids=["dumps", "append_only"])
+def test_a_promotion_alone_makes_no_data_newer(files):
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=files, of=cluster.servers).start()
+        if files is APPEND_ONLY:
+            cluster.wait_on_disk(data.servers)
+        _, promoted = fail_over_without_last_write(data)
+        shut_down(promoted)
+        restart(cluster, data)
+        equal([len(server.call("GET", "last") or "") for server in data.servers], [1000] * 2, "the last write after the restart")
+
+
+@pytest.mark.also_on("8")
+def test_a_restarted_primary_waits_for_a_replica_that_is_loading():
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=DUMPS, of=cluster.servers).start()
+        primary, (replica,) = data.primary(), data.replicas()
+        primary.call("SAVE")
+        write(data, "MSET", *(word for number in range(100) for word in (number, os.urandom(1000).hex())))
+        shut_down(replica)
+        cluster.kill()
+        replica.config |= {"key-load-delay": 100_000, "loading-process-events-interval-bytes": 1024}
+        for server in cluster:
+            server.start(wait=False)
+        wait_until(lambda: replica.ask("DBSIZE") == 100 and primary.ask("DBSIZE") == 100, "both have the keys", 120)
+
+
+def test_writes_that_a_failover_discards_are_reported():
+    data = DataSet(2, 1, config=DUMPS).start()
+    primary, _ = fail_over_without_last_write(data)
+    write(data, "SET", "key", "new")
+    primary.start()
+
+    def reported():
+        return [event for event in json.loads(data.arbiters[0].call("SWIM.EVENTS", "JSON")) if event["event"] == "dropped"]
+
+    (event,) = wait_until(reported, "every server hears of the loss")
+    equal(event["nodes"], [f"{primary.host}:{primary.port}"], "who dropped writes")
+    check(1000 < event["bytes"] < 1200 and "never received" in event["text"] and event["text"] in primary.log(), str(event))
+
+
 @pytest.mark.parametrize("holder", range(3))
 def test_a_set_forms_around_a_dump_that_has_only_functions(holder):
     data = DataSet(3, 0)
@@ -170,6 +273,23 @@ def test_a_shutdown_never_leaves_fewer_shards_than_configured(cluster_that_rebal
     shut_down(replica)
     shut_down(primary)
     equal(other.nodes()[other.id()].slots(), slots, "slots of the other shard")
+
+
+def test_an_automatic_migration_evicts_nothing():
+    cluster = Cluster(2, config={"swim.shards": 1, "swim.replicas": 0, "swim.rebalance": "yes", "maxmemory-policy": "allkeys-lru"})
+    for server in cluster:
+        server.config["swim.seeds"] = f"{cluster[0].host}:{cluster[0].port}"
+    cluster.start()
+    wait_until(lambda: [len(slots) for _, _, slots in cluster.shards()] == [8192, 8192], "two shards", 90)
+    leaving, staying = cluster
+    for server in cluster:
+        tag = tag_of(server.nodes()[server.id()].slots()[0])
+        for number in range(200):
+            wait_until(lambda: server.call("SET", f"{{{tag}}}{number}", os.urandom(50_000)), "a write")
+    staying.call("CONFIG", "SET", "maxmemory", int(staying.fields("INFO", "memory")["used_memory"]) + 5_000_000)
+    shut_down(leaving)
+    equal(staying.fields("INFO", "stats")["evicted_keys"], "0", "evicted keys")
+    check("nobody has taken slots" in leaving.log(), "the server that left kept its slots")
 
 
 @pytest.mark.namespaces

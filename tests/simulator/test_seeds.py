@@ -5,7 +5,10 @@ import re
 
 import pytest
 
-WORLDS = {"plain": [], "forming": ["--forming"], "two_losses": ["--losses", 2], "confirmed": ["--confirmed"]}
+WORLDS = {
+    "plain": [], "forming": ["--forming"], "two_losses": ["--losses", 2], "confirmed": ["--confirmed"],
+    "append_only": ["--append-only", "--confirmed"], "set": ["--set"],
+}  # fmt: skip
 
 pytestmark = pytest.mark.parametrize(
     "first, count", [(1000, 50), (random.randrange(10**4, 10**10), 100)], ids=["fixed", "fresh"]

@@ -162,7 +162,7 @@ std::string cluster_info(const Machine& m, Instant now) {
     add("swim_confirmations_awaited", awaited_replicas(m));
     number("swim_confirmation_us", m.confirmations->usual_us);
   }
-  number("swim_dropped_bytes", m.takeovers.dropped_bytes);
+  number("swim_dropped_bytes", m.dropped_bytes);
   number("swim_refused_values", m.refused_values);
   number("swim_refused_core_messages", m.refused_messages);
   for (const auto& [name, value] : m.provider_status) {

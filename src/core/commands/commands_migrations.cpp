@@ -187,7 +187,8 @@ void migration_command(Machine& m, Command command, const Invocation& call) {
 Ticket announce_exports(Machine& m, const std::vector<SlotGift>& gifts, std::optional<CommandTicket> client) {
   contract::Batch batch;
   for (const auto& gift : gifts) {
-    const auto job = m.rng.id<JobId>();
+    const auto drawn = m.rng.id<JobId>();
+    const auto job = gift.automatic ? as_automatic(drawn) : drawn;
     batch.push_back({export_key(job), export_text({gift.to, gift.slots, false}), std::nullopt});
   }
   limit_answer(m, client, announce_limit);

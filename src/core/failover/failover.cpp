@@ -18,16 +18,14 @@ std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& other
   }));
 }
 
-EngineReport as_loaded(EngineReport report, bool of_any_age, bool unchanged) {
-  const bool counts = of_any_age || (unchanged && report.loaded.known());
-  if (counts && report.keys > 0 && !report.sync_in_progress) report.completed_sync = true;
-  return report;
-}
-
-std::string why_not_stand(const EngineReport& engine, const Settings& settings) {
+std::string why_unusable(const EngineReport& engine, bool has_copy) {
   if (engine.loading) return "the data set is still being loaded";
   if (engine.sync_in_progress) return "a full sync is in progress";
-  if (!engine.completed_sync) return "no sync of this shard's history was ever completed";
+  return has_copy ? "" : "no sync of this shard's history was ever completed";
+}
+
+std::string why_not_stand(const EngineReport& engine, bool has_copy, const Settings& settings) {
+  if (auto reason = why_unusable(engine, has_copy); !reason.empty()) return reason;
   if (settings.replica_no_failover) return "cluster-replica-no-failover is set";
   // Native arithmetic: the time without a link, less one node timeout, against ping period + timeout *
   // factor.

@@ -29,10 +29,9 @@ struct Candidate {
 bool stands_before(const Candidate& a, const Candidate& b);
 // How many of the others stand before `self`; 0: the best.
 std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& others);
-// After a restart of everybody, what was loaded from disk counts as a completed sync, until this life changed
-// it; `of_any_age`: whatever there is does, as long as no full sync replaces it.
-EngineReport as_loaded(EngineReport report, bool of_any_age, bool unchanged);
+// Why not even a user can make this server the primary; empty if a user can. `has_copy`: its copy is good enough for the occasion.
+std::string why_unusable(const EngineReport& engine, bool has_copy);
 // Why this replica must not become primary by itself; empty when it may.
-std::string why_not_stand(const EngineReport& engine, const Settings& settings);
+std::string why_not_stand(const EngineReport& engine, bool has_copy, const Settings& settings);
 
 }  // namespace vswim::core

@@ -47,10 +47,12 @@ struct RestartState {
   Instant started{}, next_ask{};
   std::map<NodeId, RestartAnswer> answers;
   std::map<NodeId, Instant> promised;  // since when: to stand
-  bool down_noted = false, wait_noted = false;
+  bool down_noted = false, wait_noted = false, loading_noted = false;
   std::optional<NodeId> announced_by;  // the logged primary came back and this replica stands,
   bool announced_empty = false;
   Instant announced_until{};  // for so long
+
+  bool is_announced(Instant now) const { return announced_by && now < announced_until; }
 };
 
 struct HandOverState {  // the primary's side of a manual failover
@@ -94,7 +96,6 @@ struct SubstituteState {
 
 struct Takeovers {
   Lineage lineage;
-  std::uint64_t dropped_bytes = 0;  // of this node's replication stream, when it gave way
 };
 
 struct EndState {

@@ -43,7 +43,7 @@ void weigh_old_news(Machine& m) {
 std::optional<NodeId> lost_primary(const Machine& m) {
   const auto& named = m.log.primaryship();
   if (!named || named->node == m.view.self() || m.view.member(m.view.self()) == nullptr) return std::nullopt;
-  if (m.restart.announced_by == named->node && m.now < m.restart.announced_until) return named->node;
+  if (m.restart.is_announced(m.now) && m.restart.announced_by == named->node) return named->node;
   if (follows_elsewhere(m) || m.now < m.failover.old_news_until) return std::nullopt;
   return is_lost(m, named->node) ? std::optional(named->node) : std::nullopt;
 }
@@ -55,8 +55,7 @@ void enter(Machine& m, Phase phase, std::optional<Duration> time = {}) {
 
 void exchange(Machine& m) {
   m.failover.asked = m.now;
-  const bool loaded = !m.engine.data_of && standing_version(m).known();
-  enter(m, Phase::exchanging, loaded ? loaded_exchange_limit : exchange_limit);
+  enter(m, Phase::exchanging, m.copy.is_as_loaded() ? loaded_exchange_limit : exchange_limit);
 }
 
 bool everybody_answered(const Machine& m) {
@@ -103,7 +102,7 @@ void on_elected(Machine& m, const contract::Completed& done) {
 }
 
 void decide_standing(Machine& m) {
-  const bool synced = m.engine.ran_on || keeps_confirmed(m);
+  const bool synced = m.copy.is_current() || keeps_confirmed(m);
   const Candidate self{m.view.self(), standing_offset(m), synced, standing_reign(m), standing_version(m)};
   const auto others = candidates(m);
   const auto rank = rank_of(self, others);
@@ -188,6 +187,7 @@ void check_failover(Machine& m) {
     exchange(m);
   }
   if (f.phase != Phase::exchanging) return;
+  if (m.copy.is_as_loaded() && peer_is_loading_files(m)) enter(m, Phase::exchanging, loaded_exchange_limit);
   if (everybody_answered(m) || m.due(f.deadline)) return decide_standing(m);
   ask_offsets(m, f.asked);
 }
@@ -199,7 +199,7 @@ void advise_rank(Machine& m) {
   std::uint32_t rank = rank_never;
   if (m.primary_here) {
     rank = 0;
-  } else if (why_not_stand(m.engine.report, m.settings).empty()) {
+  } else if (why_not_stand(m.engine.report, m.copy.grade() == CopyGrade::replicated, m.settings).empty()) {
     std::vector<Candidate> others;
     for (const auto& peer : m.view.members_of(m.view.own_shard())) {
       const auto known = m.view.offset(peer);
@@ -220,18 +220,19 @@ void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& qu
   const auto* sender = m.view.member(from);
   if (question.shard != m.view.own_shard() || sender == nullptr || sender->shard != question.shard) return;
   // A server that still loads its files must not be taken for one without data.
-  const auto& report = m.engine.report;
-  if (!m.engine.known || (report.loading && !report.sync_in_progress && !m.engine.data_of)) return;
+  if (!m.engine.known || is_loading_files(m)) return;
   if (last_writes_arrive(m)) return answer_after_last_writes(m, from);
   const bool stays = m.end.phase == EndState::Phase::idle;
   if (stays) on_courted(m, from);
-  // What was loaded counts among replicas, even if only the asker knows yet that the primary is lost. A primary compares the answer with its own stream.
+  // What was loaded counts among replicas, even if only the asker knows yet that the primary is lost. A primary compares the
+  // answer with its own stream. Only a replica without any data tells another one the offset 0.
   const bool rival = m.is_replica_role() && m.log.primaryship()->node != from;
-  const auto offset = rival ? standing_offset(m) : report.offset;
+  const std::uint64_t least = m.copy.grade() == CopyGrade::none ? 0 : 1;
+  const auto offset = rival ? std::max(standing_offset(m), least) : m.engine.report.offset;
   const auto version = rival && accepts_versions(m, from) ? standing_version(m) : DataVersion{};
   m.send(from, OffsetAnswer{question.shard, std::max(offset, m.in_sync.offset),
                             stays && (rival ? has_copy_soon(m) : has_copy(m)),
-                            m.engine.ran_on || keeps_confirmed(m), version});
+                            m.copy.is_current() || keeps_confirmed(m), version});
 }
 
 }  // namespace vswim::core

@@ -101,7 +101,7 @@ void note_replaced(Machine& m) {
 void step_kept(Machine& m) {
   const auto& report = m.engine.report;
   auto& kept = m.kept;
-  const bool follows = report.is_replica && report.link_up && report.completed_sync && m.engine.ran_on;
+  const bool follows = report.is_replica && report.link_up && m.copy.is_current();
   if (!follows || report.sync_in_progress) {
     kept.all &= !report.sync_in_progress;
     kept.linked.reset();
@@ -260,15 +260,14 @@ bool is_left_out(const Machine& m) {
 
 // After a restart of the primary, confirmed_lives_on() decides whether a node that is left out may go ahead.
 bool lacks_confirmed(const Machine& m) {
-  const bool restarted = m.restart.announced_by && m.now < m.restart.announced_until;
-  return waits_for_confirmed(m) || (is_left_out(m) && !restarted);
+  return waits_for_confirmed(m) || (is_left_out(m) && !m.restart.is_announced(m.now));
 }
 
 bool keeps_confirmed(const Machine& m) { return is_named(m, m.view.self()) && m.kept.all; }
 
 bool has_confirmed(const Machine& m) {
   const bool saved = m.saved && !m.saved->own && m.saved->shard == m.view.own_shard();
-  const bool loaded = m.engine.report.loaded.known() && m.has_own_data();
+  const bool loaded = m.engine.report.loaded.known() && m.copy.belongs_to_shard();
   return keeps_confirmed(m) || (saved && loaded && is_named(m, m.view.self()));
 }
 

@@ -196,7 +196,7 @@ void step_manual_failover(Machine& m) {
 
 // The log has just named this node, and it has the data: the promotion is on its way.
 void expect_promotion(Machine& m) {
-  if (m.engine.ran_on) m.manual.arriving_until = m.in(m.settings.lease_ttl * 2);
+  if (!m.copy.is_as_loaded()) m.manual.arriving_until = m.in(m.settings.lease_ttl * 2);
 }
 
 bool arriving(const Machine& m) {

@@ -22,16 +22,10 @@ constexpr Duration standing_limit = seconds(3);  // how long a replica pursues w
 // Another shard's data is nothing here. Offsets may have started again since an append-only file of an earlier term was
 // written, so such a file outranks no replica that ran on.
 EngineReport came_back_with(const Machine& m) {
-  auto has = m.has_own_data() ? m.engine.report : EngineReport{};
-  const auto term = has.loaded.append_only_term();
-  if (term != 0 && !(m.log.primaryship() && term == m.log.primaryship()->revision.minor)) has.loaded = {};
+  auto has = m.copy.belongs_to_shard() ? m.engine.report : EngineReport{};
+  const auto& named = m.log.primaryship();
+  if (has.loaded_append_only && !(named && has.loaded.term == named->revision.minor)) has.loaded = {};
   return has;
-}
-
-// The version of what this node loaded, unless it has received or served anything since.
-DataVersion loaded_version(const Machine& m) {
-  const bool unchanged = !m.engine.data_of || m.restart.empty;
-  return unchanged && m.has_own_data() ? m.engine.report.loaded : DataVersion{};
 }
 
 bool lost_all(const Machine& m) {
@@ -74,7 +68,7 @@ void ask(Machine& m, const std::vector<NodeId>& peers) {
   const auto has = came_back_with(m);
   for (const auto& peer : peers) {
     RestartNotice notice{m.view.own_shard(), has.loaded.offset, has.keys};
-    if (accepts_versions(m, peer)) notice.version = loaded_version(m);
+    if (accepts_versions(m, peer)) notice.version = m.copy.version();
     m.send(peer, notice);
   }
 }
@@ -116,9 +110,7 @@ RestartView view_of(const Machine& m, const std::vector<NodeId>& peers) {
   return view;
 }
 
-bool has_data(const RestartAnswer& answer) {
-  return answer.stands || (answer.completed_sync && answer.keys > 0);
-}
+bool has_data(const RestartAnswer& answer) { return answer.stands || (answer.has_copy && answer.keys > 0); }
 
 // It has said that it has no data.
 bool is_known_empty(const Machine& m, const NodeId& peer) {
@@ -134,6 +126,17 @@ void note_wait(Machine& m) {
   m.note(NoteLevel::warning, "restart: waiting for " + silent +
                                  ", which may have writes that were confirmed to clients and are not here. "
                                  "CLUSTER FAILOVER FORCE at this node serves without them");
+}
+
+// The time limits count from the moment at which every replica is able to answer.
+void wait_for_loading(Machine& m) {
+  auto& r = m.restart;
+  r.started = m.now;
+  r.promised.clear();
+  if (std::exchange(r.loading_noted, true)) return;
+  m.note(NoteLevel::notice,
+         "restart: waiting for a replica that is loading its files, which may be newer. CLUSTER FAILOVER "
+         "FORCE at this node serves at once");
 }
 
 // Nobody has written yet: a replica that returns with data takes over instead of being wiped by a sync.
@@ -169,7 +172,7 @@ void check_restart(Machine& m) {
   if (r.open) return r.empty ? ask_who_returns(m) : void();
   // Named in this life: no restart. A log that is replayed names others on the way; only who was in sync with
   // one of them has its data.
-  if (r.proposed || (r.saw_other_primary && m.engine.ran_on)) return open_gate(m);
+  if (r.proposed || (r.saw_other_primary && m.copy.is_current())) return open_gate(m);
   if (m.proposes()) {  // its completion tells whether this life wrote the register
     r.asking = r.asking && r.resumes != nullptr;
     return;
@@ -187,6 +190,7 @@ void check_restart(Machine& m) {
     r.promised.clear();
     m.note(NoteLevel::notice, "restart: this node was primary, asking its replicas before it serves again");
   }
+  if (peer_is_loading_files(m) && !has_everything(m)) wait_for_loading(m);
   const auto peers = whom_to_ask(m);
   ask(m, peers);
   const auto view = view_of(m, peers);
@@ -228,17 +232,19 @@ void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& noti
   if (notice.shard != m.view.own_shard() || sender == nullptr || sender->shard != notice.shard) return;
   if (!named || named->node != from || !m.engine.known || m.engine.report.loading) return;
   const bool empty = came_back_empty(notice.keys, notice.loaded_offset);
-  auto own = m.loaded_report(empty);
-  own.down_since_ms = 0;  // the two are compared: how long the link was down says nothing
-  const DataVersion version = standing_version(m);
-  const Age age = age_beside_primary(version, notice.version);
-  const bool has_more = age == Age::newer || (empty && version.known());
+  const auto& report = m.engine.report;
+  const RestartRival own{m.copy.version(), report.offset, report.keys,
+                         m.copy.is_current() || keeps_confirmed(m), has_confirmed(m)};
+  const bool counts = m.copy.grade() >= grade_against_restarted(empty) && !report.sync_in_progress;
+  const Age age = age_beside_primary(own, notice.version);
+  const bool has_more = age == Age::newer || (empty && own.version.known());
   const bool defers = waits_for_confirmed(m) || (is_left_out(m) && !has_more);
-  const bool barred = !why_not_stand(own, m.settings).empty() || (defers && others_have_confirmed(m, from));
-  const bool stands = m.end.phase == EndState::Phase::idle &&
-                      stands_after_restart(own, m.engine.ran_on || keeps_confirmed(m), barred, notice, age);
+  const bool eligible = m.end.phase == EndState::Phase::idle &&
+                        why_not_replace_restarted(m, counts).empty() &&
+                        !(defers && others_have_confirmed(m, from));
+  const bool stands = eligible && stands_after_restart(own, notice);
   const bool superseded = age == Age::older || age == Age::equal;  // The primary may replace such a copy.
-  m.send(from, RestartAnswer{notice.shard, stands, own.offset, own.keys, own.completed_sync && !superseded});
+  m.send(from, RestartAnswer{notice.shard, stands, own.offset, own.keys, counts && !superseded});
   if (!stands) return;
   m.restart.announced_by = from;
   m.restart.announced_empty = empty;

@@ -19,8 +19,7 @@ constexpr Duration ask_interval = milliseconds(100);
 constexpr int rounds = 5;  // of questions before it is decided; counted, since this process may stand still
 constexpr Duration others_start_within = seconds(10);  // after a loss of power
 constexpr Duration withdraw_interval = milliseconds(500);
-constexpr Duration slow_command_max = seconds(10);  // the default of swim.core-stall-limit-ms
-constexpr int leases_to_meet = 5;                   // until it is decided between kin that can talk again
+constexpr int leases_to_meet = 5;  // until it is decided between kin that can talk again
 
 enum Fitness : std::uint8_t { unfit, loaded, in_sync, primary };
 
@@ -61,7 +60,7 @@ std::optional<ShardId> first_of(const Machine& m, Kin kind, const Holds& holds) 
 // A slow command may cost the lease, because the voters change when the partition heals. That does not undo the service before it.
 Instant last_service(const Machine& m) {
   const auto& s = m.substitute;
-  return s.served_while_split && m.now <= s.served_at + slow_command_max ? m.now : s.served_at;
+  return s.served_while_split && m.now <= s.served_at + m.settings.core_stall_limit ? m.now : s.served_at;
 }
 
 bool may_be_split(const Machine& m) {
@@ -117,7 +116,7 @@ bool has_waited_enough(const Machine& m) {
   if (m.leased() || fitness_to_substitute(m) == unfit || a_node_moves(m) || heir_of_own_shard(m))
     return false;
   if (m.manual.takeover || m.alone()) return false;  // as one that was forgotten is
-  if (!m.engine.data_of && !m.due(m.started + others_start_within + m.settings.lease_ttl)) return false;
+  if (m.copy.is_as_loaded() && !m.due(m.started + others_start_within + m.settings.lease_ttl)) return false;
   return m.due(m.substitute.leaseless_since + time_for_a_majority(m) - ask_interval * rounds);
 }
 
@@ -168,7 +167,7 @@ std::uint64_t fitness_to_substitute(const Machine& m) {
                           std::ranges::find(m.table.owner, m.table.own_route) != m.table.owner.end());
   const bool named = m.view.primary_of(m.view.own_shard()) == m.view.self();
   if (!has_slots || (!named && m.settings.replica_no_failover)) return unfit;
-  return !m.engine.ran_on ? loaded : named ? primary : in_sync;
+  return !m.copy.is_current() ? loaded : named ? primary : in_sync;
 }
 
 bool went_on(const Machine& m) {

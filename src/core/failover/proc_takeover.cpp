@@ -8,6 +8,7 @@
 #include <algorithm>
 
 #include "base/mutation.hpp"
+#include "core/data/discarded_writes.hpp"
 #include "core/failover/takeover.hpp"
 
 namespace vswim::core {
@@ -54,35 +55,18 @@ std::optional<ShardId> heir_by_a_user(const Machine& m) {
 std::optional<status::Event> loss_by_following(const Machine& m, const ShardId& heir) {
   const auto* parting = m.takeovers.lineage.parting(m.view.own_shard(), heir);
   if (parting == nullptr || m.engine.report.offset <= parting->offset) return std::nullopt;
-  status::Event event;
-  event.at_ms = status::unix_ms(m, m.now);
-  event.kind = status::EventKind::dropped;
-  event.nodes = {status::address_of(m, m.view.self())};
-  event.count = 1;
-  event.from = status::address_of(m, *m.view.primary_of(heir));
+  auto event = discard_event(m, heir);
   event.bytes = m.engine.report.offset - parting->offset;
   event.since_ms = std::min(parting->since_ms, event.at_ms);
   return event;
 }
 
-// The whole cluster hears it from one server: the primary, if that is there.
-void tell_loss(Machine& m, const ShardId& heir, const status::Event& event, bool to_all) {
-  m.takeovers.dropped_bytes += event.bytes;
-  m.note(NoteLevel::warning, status::event_text(event));
-  if (!to_all) return;
-  const auto key = status::dropped_key(heir);
-  write_gossip(m, contract::Scope::global,
-               {{key, status::encode_event(event), m.view.global().revision(key)}});
-}
-
 // The last one of a shard takes along what gossip says of it, unless later shards are related through it.
 void forget_shard(Machine& m, const ShardId& shard) {
-  contract::Batch batch;
-  for (const auto& key : {founding_key(shard), status::dropped_key(shard)}) {
-    const auto revision = m.view.global().revision(key);
-    if (revision && !m.takeovers.lineage.has_heirs(shard)) batch.push_back({key, std::nullopt, revision});
-  }
-  if (!batch.empty()) write_gossip(m, contract::Scope::global, std::move(batch));
+  const auto key = founding_key(shard);
+  const auto revision = m.view.global().revision(key);
+  if (revision && !m.takeovers.lineage.has_heirs(shard))
+    write_gossip(m, contract::Scope::global, {{key, std::nullopt, revision}});
 }
 
 }  // namespace
@@ -141,10 +125,12 @@ void follow_heir(Machine& m) {
   const auto old = m.view.own_shard();
   const auto& named = m.log.primaryship();
   const auto* member = named ? m.view.member(named->node) : nullptr;
+  // The whole cluster hears of a loss from one server: the primary, if that is there.
   const bool to_all =
       member == nullptr || member->id == m.view.self() || member->health != contract::Health::ok;
   move_by_itself(m, *heir, [=, loss = loss_by_following(m, *heir), last = m.only_member()](Machine& machine) {
-    if (loss) tell_loss(machine, *heir, *loss, to_all);
+    if (loss) log_discard(machine, *loss);
+    if (loss && to_all) publish_discard(machine, *heir, *loss);
     if (last) forget_shard(machine, old);
   });
 }

@@ -10,20 +10,17 @@ bool came_back_empty(std::uint64_t keys, std::uint64_t loaded_offset) {
   return keys == 0 && loaded_offset == 0;
 }
 
-Age age_beside_primary(const DataVersion& own, const DataVersion& primary) {
-  // Where there is doubt the primary is preferred, because it appends each write before its replicas do.
-  const Age age = compare(own, primary);
-  return age == Age::newer && !supersedes(own, primary) ? Age::unknown : age;
+Age age_beside_primary(const RestartRival& own, DataVersion primary) {
+  // A power loss may have cut off the end of the primary's file unnoticed. A copy that lost nothing gets the benefit of the doubt.
+  if (own.ran_on || own.saved_confirmed) primary.final = false;
+  return compare(own.version, primary);
 }
 
-bool stands_after_restart(const EngineReport& own, bool ran_on, bool barred, const RestartNotice& primary,
-                          Age age) {
-  if (barred || !own.completed_sync) return false;
-  if (ran_on) {
-    // It saw everything the primary ever gave it. Only a primary that loaded more than that outranks it.
-    return own.offset >= primary.loaded_offset && (own.keys > 0 || primary.keys == 0);
-  }
-  if (age != Age::unknown) return age == Age::newer;
+bool stands_after_restart(const RestartRival& own, const RestartNotice& primary) {
+  const Age age = age_beside_primary(own, primary.version);
+  if (age != Age::unknown) return age == Age::newer || (age == Age::equal && own.ran_on);
+  // It saw everything the primary ever gave it. Only a primary that loaded more than that outranks it.
+  if (own.ran_on) return own.offset >= primary.loaded_offset && (own.keys > 0 || primary.keys == 0);
   // The logged primary resumes with a copy of unknown age, because an operator may have put it there.
   return own.keys > 0 && came_back_empty(primary.keys, primary.loaded_offset);
 }
@@ -36,7 +33,7 @@ RestartVerdict judge_restart(const RestartView& view) {
   if (view.keeper_silent) return RestartVerdict::wait;
   const bool somebody_has_data =
       std::any_of(view.answers.begin(), view.answers.end(),
-                  [](const auto& answer) { return answer.completed_sync && answer.keys > 0; });
+                  [](const auto& answer) { return answer.has_copy && answer.keys > 0; });
   if (came_back_empty(view.keys, view.loaded_offset) && somebody_has_data) return RestartVerdict::stay_down;
   return RestartVerdict::resume;
 }

@@ -15,13 +15,16 @@ namespace vswim::core {
 // With nothing: no keys, nor a history that had ended without any.
 bool came_back_empty(std::uint64_t keys, std::uint64_t loaded_offset);
 
-// Replica: how its copy relates to what the restarted primary loaded.
-Age age_beside_primary(const DataVersion& own, const DataVersion& primary);
-
-// Replica: does it stand against the logged primary that announced its restart? `ran_on`: this process was
-// linked to the primary, or was primary, in its present life. `barred`: why_not_stand gave a reason.
-bool stands_after_restart(const EngineReport& own, bool ran_on, bool barred, const RestartNotice& primary,
-                          Age age = Age::unknown);
+// What a replica has when its primary announces a restart.
+struct RestartRival {
+  DataVersion version;
+  std::uint64_t offset = 0, keys = 0;  // They decide if a version is unknown.
+  bool ran_on = false;                 // It was in sync with that primary, and has not restarted since.
+  bool saved_confirmed = false;        // It has loaded a file with all writes that were confirmed.
+};
+Age age_beside_primary(const RestartRival& own, DataVersion primary);
+// Whether a replica that is eligible takes over from that primary.
+bool stands_after_restart(const RestartRival& own, const RestartNotice& primary);
 
 enum class RestartVerdict : std::uint8_t { wait, resume, stay_down };
 struct RestartView {

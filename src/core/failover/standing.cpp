@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/mutation.hpp"
 #include "core/failover/failover.hpp"
 #include "core/machine.hpp"
 
@@ -30,46 +31,69 @@ bool nothing_is_left(const Machine& m) {
          });
 }
 
-// What the engine reports, as far as it counts now.
-EngineReport standing_report(const Machine& m) {
-  const auto& f = m.failover;
+// The grade that a copy needs now. A restarted primary has compared versions with this node before it is replaced.
+CopyGrade grade_needed(const Machine& m) {
+  if (m.restart.is_announced(m.now)) return grade_against_restarted(m.restart.announced_empty);
+  if (left_alone(m)) return CopyGrade::deposed;
+  const Instant lost = m.failover.lost_since;
+  return lost != Instant::never() && m.now >= lost + return_time ? CopyGrade::file : CopyGrade::replicated;
+}
+
+bool was_away(const Machine& m) { return m.copy.was_away(m.settings.lease_ttl * 2); }
+
+bool copy_counts(const Machine& m) {
   const bool alone = left_alone(m);
-  const bool restarted = m.restart.announced_by && m.now < m.restart.announced_until;
-  const bool waited = f.lost_since != Instant::never() && m.now >= f.lost_since + return_time;
-  auto report = m.loaded_report(restarted && m.restart.announced_empty);
-  if (restarted) report.down_since_ms = 0;
-  if (!restarted && !alone && !waited)
-    report.completed_sync = m.engine.report.completed_sync && m.engine.of_shard;
-  if (alone && (m.engine.of_shard || m.engine.report.completed_sync || !m.log.slots().owns_any()))
-    report.completed_sync = true;
-  if (m.engine.missed && !restarted && !alone && !keeps_confirmed(m)) report.completed_sync = false;
-  return report;
+  if (alone && (!m.engine.report.is_replica || !m.log.slots().owns_any())) return true;
+  if (was_away(m) && !m.restart.is_announced(m.now) && !alone && !keeps_confirmed(m)) return false;
+  return m.copy.grade() >= grade_needed(m);
+}
+
+std::string why_copy_does_not_count(const Machine& m) {
+  if (m.restart.is_announced(m.now)) return why_not_replace_restarted(m, copy_counts(m));
+  return why_not_stand(m.engine.report, copy_counts(m), m.settings);
+}
+
+bool has_usable_file(const Machine& m) {
+  return why_not_stand(m.engine.report, m.copy.grade() == CopyGrade::file, m.settings).empty();
 }
 
 }  // namespace
 
-bool has_copy(const Machine& m) { return why_not_stand(standing_report(m), m.settings).empty(); }
+CopyGrade grade_against_restarted(bool primary_is_empty) {
+  return primary_is_empty ? CopyGrade::unverified : CopyGrade::deposed;
+}
 
-bool has_copy_soon(const Machine& m) {
-  return has_copy(m) || (!m.engine.data_of && why_not_stand(m.loaded_report(), m.settings).empty());
+std::string why_not_replace_restarted(const Machine& m, bool has_copy) {
+  auto report = m.engine.report;
+  report.down_since_ms = 0;  // The two copies are compared, so it does not matter how long the link was down.
+  return why_not_stand(report, has_copy, m.settings);
+}
+
+bool has_copy(const Machine& m) { return why_copy_does_not_count(m).empty(); }
+
+bool has_copy_soon(const Machine& m) { return has_copy(m) || has_usable_file(m); }
+
+bool is_loading_files(const Machine& m) {
+  return m.engine.report.loading && !m.engine.report.sync_in_progress && m.copy.is_as_loaded();
+}
+
+bool peer_is_loading_files(const Machine& m) {
+  return VSWIM_RULE(loading_peers) && std::ranges::any_of(m.reachable_peers(), [&](const NodeId& peer) {
+           const auto* info = m.view.info(peer);
+           return info != nullptr && info->loads_files;
+         });
 }
 
 std::uint64_t standing_reign(const Machine& m) {
-  const auto& report = m.engine.report;
-  return !m.engine.data_of && report.loaded.known() && m.has_own_data() ? report.loaded.append_only_term()
-                                                                        : 0;
+  return m.copy.is_as_loaded() && m.engine.report.loaded_append_only ? m.copy.version().term : 0;
 }
 
 std::uint64_t standing_offset(const Machine& m) {
-  return standing_reign(m) != 0 ? m.engine.report.loaded.offset : m.engine.report.offset;
+  return standing_reign(m) != 0 ? m.copy.version().offset : m.engine.report.offset;
 }
 
 DataVersion standing_version(const Machine& m) {
-  const auto& e = m.engine;
-  if (!m.has_own_data() || keeps_confirmed(m)) return {};
-  if (!e.data_of) return e.report.loaded;
-  if (!e.of_shard || !e.told || e.told->history != e.report.history) return {};
-  return {e.told->history, e.told->reign, e.report.offset};
+  return keeps_confirmed(m) ? DataVersion{} : m.copy.version();
 }
 
 bool accepts_versions(const Machine& m, const NodeId& peer) {
@@ -78,15 +102,14 @@ bool accepts_versions(const Machine& m, const NodeId& peer) {
 }
 
 std::string why_not_succeed(const Machine& m) {
-  const auto reason = why_not_stand(standing_report(m), m.settings);
+  const auto reason = why_copy_does_not_count(m);
   if (reason.empty())
     return lacks_confirmed(m)
                ? "it may lack writes that were confirmed to clients, and a node that has them may "
                  "come back; CLUSTER FAILOVER FORCE at this node goes on without them"
                : "";
-  if (m.engine.missed) return "it was away while the lost primary served, and lacks what was written there";
-  const bool loaded = why_not_stand(m.loaded_report(), m.settings).empty();
-  if (loaded && m.now < m.failover.lost_since + return_time)
+  if (was_away(m)) return "it was away while the lost primary served, and lacks what was written there";
+  if (has_usable_file(m) && m.now < m.failover.lost_since + return_time)
     return "it has what it loaded from disk, and gives the primary 3 s to come back";
   return reason;
 }
@@ -100,12 +123,7 @@ bool would_succeed(const Machine& m) {
 // A user may count on what was loaded from disk, of which this node itself does not know how old it is, as of an
 // append-only file that was put there.
 std::string why_not_force(const Machine& m) {
-  const auto engine = standing_report(m);
-  const bool loaded = (engine.keys > 0 || engine.loaded.known()) && m.has_own_data();
-  if (engine.loading) return "the data set is still being loaded";
-  if (engine.sync_in_progress) return "a full sync is in progress";
-  if (!engine.completed_sync && !loaded) return "no sync of this shard's history was ever completed";
-  return "";
+  return why_unusable(m.engine.report, m.copy.grade() != CopyGrade::none || copy_counts(m));
 }
 
 // TAKEOVER is a user's last word: where nothing is left, the shard begins anew with what this node has.

@@ -10,7 +10,7 @@
 
 #include <string>
 
-#include "core/engine.hpp"
+#include "core/data/data_copy.hpp"
 
 namespace vswim::core {
 
@@ -22,6 +22,14 @@ std::string why_not_take_over(const Machine& m);
 bool would_succeed(const Machine& m);  // if its primary were lost now: what the others are told
 bool has_copy(const Machine& m);       // that is recent enough
 bool has_copy_soon(const Machine& m);  // or will, when a lost primary has had its time to come back
+
+// The same for a primary that has restarted and says what it has.
+CopyGrade grade_against_restarted(bool primary_is_empty);
+std::string why_not_replace_restarted(const Machine& m, bool has_copy);
+
+// A server that is loading its files does not know yet what it has. Whoever has only a file itself waits for it.
+bool is_loading_files(const Machine& m);
+bool peer_is_loading_files(const Machine& m);
 
 // How new its data is, to be compared with that of others (Candidate).
 std::uint64_t standing_offset(const Machine& m);

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "core/data/destruction.hpp"
 #include "core/formation/formation.hpp"
 #include "core/formation/places.hpp"
 #include "core/formation/shares.hpp"
@@ -82,7 +83,7 @@ bool give(Machine& m, const std::vector<SlotMove>& moves, const std::string& why
     if (move.from != m.view.own_shard()) continue;
     m.note(NoteLevel::notice,
            why + slots_text(move.slots, ranges_named_max) + " go to " + m.name_of(move.to));
-    gifts.push_back({move.slots, move.to});
+    gifts.push_back({move.slots, move.to, true});
   }
   if (gifts.empty()) return false;
   m.formation.gifts = announce_exports(m, gifts, std::nullopt);
@@ -137,7 +138,7 @@ bool give_slots_away(Machine& m) {
   if (gives(m)) return true;
   const auto own = m.log.slots().owned();
   const auto left = own.count();
-  if (left == 0) return false;
+  if (left == 0 || !may_dissolve_shard(m)) return false;
   if (left == f.given_from) {
     f.keeps_slots = true;
     m.note(NoteLevel::warning, "shutdown: nobody has taken slots " + slots_text(own, ranges_named_max) +
@@ -147,8 +148,6 @@ bool give_slots_away(Machine& m) {
   const auto picture = picture_of(m);
   auto others = slots_by_shard(m, picture);
   std::erase_if(others, [&](const ShardSlots& shard) { return shard.shard == m.view.own_shard(); });
-  if (f.given_from == 0 && std::ssize(others) < m.settings.shards)
-    return false;  // Too few shards would remain.
   const bool gave = all_serve(m, picture) && others_have_replicas(m, picture) &&
                     give(m, plan_slot_moves(others, {{m.view.own_shard(), own}}),
                          "shutdown: nobody else has this shard's data. Before this server ends, slots ");

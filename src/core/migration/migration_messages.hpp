@@ -4,6 +4,7 @@
 // waits for an answer asks again.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -16,6 +17,14 @@
 namespace vswim::core {
 
 using JobId = Id<struct JobTag, 20>;
+
+// The id of a migration that no user has asked for begins with zeros. So both shards can tell, also after a failover.
+constexpr std::size_t automatic_job_zeros = 4;
+inline JobId as_automatic(JobId job) {
+  std::fill_n(job.bytes.begin(), automatic_job_zeros, 0);
+  return job;
+}
+inline bool is_automatic(const JobId& job) { return job == as_automatic(job); }
 
 struct MigrationOffer {  // source: these slots are yours if you will copy them
   ShardId shard;         // in every message: the sender's

@@ -53,6 +53,7 @@ void drop_old_records(Machine& m);
 struct SlotGift {
   SlotSet slots;
   ShardId to;
+  bool automatic = false;  // No user has asked for it, so it must not evict keys.
 };
 // Each becomes a migration of this shard's; `client` hears whether they have begun.
 Ticket announce_exports(Machine& m, const std::vector<SlotGift>& gifts, std::optional<CommandTicket> client);

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "base/mutation.hpp"
+#include "core/data/destruction.hpp"
 #include "core/failover/in_sync.hpp"
 #include "core/migration/migration_steps.hpp"
 #include "core/slots/slot_batch.hpp"
@@ -92,12 +93,12 @@ void empty_slots(Machine& m, const ImportRegister& reg, ImportJob& job) {
   m.act(EmptySlots{job.transfer, slot_list(reg.slots)});
 }
 
-void hand_over(Machine& m, ImportJob& job) {
+void hand_over(Machine& m, const JobId& id, ImportJob& job) {
   if (job.importing) return;
   auto keys = job.stream.take();
   if (keys.empty()) return;
   job.importing = true;
-  m.act(ImportKeys{job.transfer, std::move(keys)});
+  m.act(ImportKeys{job.transfer, std::move(keys), !is_automatic(id)});
 }
 
 void acknowledge(Machine& m, const JobId& id, const ImportRegister& reg, const ImportJob& job) {
@@ -148,7 +149,7 @@ void step_copying(Machine& m, const JobId& id, const ImportRegister& reg, Import
     if (const auto primary = m.view.primary_of(reg.source))
       m.send(*primary, MigrationPull{m.view.own_shard(), id, job.session});
   }
-  hand_over(m, job);
+  hand_over(m, id, job);
   follow_replicas(m, id, reg, job);
   const bool whole = job.total && job.applied == *job.total;
   if (!whole && !(job.total && !VSWIM_RULE(whole_copy))) return;
@@ -210,7 +211,7 @@ void drop_copy(Machine& m, const JobId& id, const ImportRegister& reg, ImportJob
   if (reg.stage != ImportStage::abandoned || reg.session == 0 || !m.every(drop_interval, job.next_drop))
     return;
   if (const auto left = left_of_copy(m, reg); left.any()) {
-    m.act(DropSlots{slot_list(left)});
+    drop_slots(m, left);
   } else if (next_may_go(m, job.write)) {
     auto clean = reg;
     clean.session = 0;
@@ -237,19 +238,13 @@ void step_ended(Machine& m, const JobId& id, const ImportRegister& reg, ImportJo
   }
 }
 
-// The log says that this attempt has come to nothing: its keys go, where the slots are nobody's.
-void forget_copy(Machine& m, const SlotSet& slots) {
-  const auto left = slots_where(m, slots, [](const SlotEntry& e) { return e.state == SlotState::none; });
-  if (left.any()) m.act(DropSlots{slot_list(left)});
-}
-
 // The end of an attempt has been shown since the job was last looked at.
 void see_end(Machine& m, const ImportRegister& reg, ImportJob& job) {
   if (reg.stage == ImportStage::taking || job.phase == ImportPhase::idle) return;
   if (reg.stage == ImportStage::done) {
     m.act(AdoptSlots{slot_list(reg.slots), reg.source});
   } else {
-    forget_copy(m, reg.slots);
+    drop_slots(m, reg.slots);
   }
   job.phase = ImportPhase::idle;
   job.next_tell = m.now;
@@ -326,7 +321,7 @@ void step_imports(Machine& m) {
     auto& [id, job] = *it;
     const bool logged = m.log.imports().contains(id);
     if (!logged && job.phase != ImportPhase::idle) {
-      forget_copy(m, migration_record(m, id, true).slots);
+      drop_slots(m, migration_record(m, id, true).slots);
       tell_migration(m, id, true, "failed", job.error.empty() ? "given up" : job.error);
     }
     if (!logged) job.phase = ImportPhase::idle;

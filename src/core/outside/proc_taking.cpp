@@ -45,7 +45,7 @@ std::string lacking_text(const Machine& m) {
   const auto& engine = m.engine.report;
   auto text = "writes to slots " + slots_text(what.slots, 8) + " may be missing: those that " +
               what.primary.text() + " acknowledged behind offset " + std::to_string(engine.offset);
-  if (!m.engine.ran_on) return text + "; its follower has had no link to it since it was started";
+  if (!m.copy.is_current()) return text + "; its follower has had no link to it since it was started";
   if (engine.link_up) return text;
   return text + "; the link to it was lost " + std::to_string(engine.down_since_ms / 1000) +
          " s before the takeover";
@@ -203,6 +203,10 @@ OutsideWord outside_word(const Machine& m, std::uint64_t number) {
   word.primary = primary->text();
   if (s.taking.idle()) word.obstacle = setup_obstacle(m);
   const auto& engine = m.engine.report;
+  // This is checked again while writes are paused, so no such key can slip in.
+  if (engine.uses_other_databases && word.obstacle.empty() && word.trouble.empty())
+    word.trouble =
+        word.primary + " has keys outside database 0, which this cluster cannot serve: move or delete them";
   word.linked = engine.is_replica && engine.link_up && !engine.sync_in_progress;
   const auto* shard = shard_outside(m);
   if (shard != nullptr && shard->offset > engine.offset) word.behind = shard->offset - engine.offset;

@@ -148,6 +148,7 @@ void on_claim_answer(Machine& m, const NodeId& from, const ClaimAnswer& answer) 
       const bool moved = (entry.state == SlotState::migrating || entry.state == SlotState::handed_over) &&
                          !m.gives.with_keys[n];
       (moved ? kept : job).remove.set(n);
+      if (!moved && entry.state != SlotState::fenced) job.keys_only_here += m.counts.keys[n];
     }
   }
   linger(m, job.remove | kept.remove);

@@ -33,8 +33,9 @@ struct SlotJob {
   SlotSet add, remove;
   std::optional<SlotChange> change;
   std::optional<HandOver> hand_over;
-  bool compared = false;           // claims lost to a higher one: compared anew before it is tried again
-  std::optional<ShardId> lost_to;  // and their keys go once the log is cleared (rule I21)
+  bool compared = false;             // claims lost to a higher one: compared anew before it is tried again
+  std::optional<ShardId> lost_to;    // and their keys go once the log is cleared (rule I21)
+  std::uint64_t keys_only_here = 0;  // how many of these keys no migration has copied to that shard
   std::optional<CommandTicket> client;
   Instant limit;
   // Nobody waits for this job: until then it waits for another one, to share an entry with.

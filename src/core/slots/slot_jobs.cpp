@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/mutation.hpp"
+#include "core/data/destruction.hpp"
+#include "core/data/discarded_writes.hpp"
 #include "core/machine.hpp"
 #include "core/slots/slot_batch.hpp"
 
@@ -35,7 +37,10 @@ SlotJob take_first(Machine& m) {
 
 void finish(Machine& m, const SlotJob& job) {
   on_given_up(m, job);
-  if (job.lost_to) m.act(DropSlots{slot_list(job.remove)});
+  if (job.lost_to) {
+    report_lost_keys(m, job.remove, job.keys_only_here, *job.lost_to);
+    drop_slots(m, job.remove);
+  }
   if (job.hand_over) return on_handed_over(m, job);
   if (job.client) reply_when_published(m, *job.client);
 }
@@ -157,12 +162,7 @@ void run_slot_jobs(Machine& m) {
 
 void drop_lost_keys(Machine& m) {
   if (!m.primary_here || !VSWIM_RULE(lost_keys)) return;
-  SlotSet left = with_keys(m, m.log.slots().where(is_lost));
-  for (const Slot slot : slot_list(left)) {
-    const auto written = m.log.revision(slots_key(bucket_of(slot)));
-    if (!written || !m.log.is_settled(*written)) left.reset(slot);
-  }
-  if (left.any()) m.act(DropSlots{slot_list(left)});
+  drop_slots(m, with_keys(m, m.log.slots().where(is_lost)));
 }
 
 void end_slot_jobs(Machine& m, const std::string& reason) {

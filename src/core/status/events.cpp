@@ -42,6 +42,14 @@ std::string slots_event_text(const Event& event) {
   return what + " went to " + list_text(event) + (event.from.empty() ? "" : " from " + event.from);
 }
 
+std::string dropped_event_text(const Event& event) {
+  const auto what = event.keys == 0 ? std::to_string(event.bytes) + " bytes of writes"
+                                    : std::to_string(event.keys) + " keys of the slots " + event.slots;
+  const auto text = list_text(event) + " gave way to " + event.from + " and dropped " + what;
+  if (!event.cause.empty()) return text + ", because " + event.cause;
+  return text + ", from about " + time_text(event.since_ms) + " to " + time_text(event.at_ms);
+}
+
 // Slots that follow each other key by key, and nodes that fail or join together.
 bool goes_on(const Event& last, const Event& next) {
   const bool slots = next.kind == EventKind::slots;
@@ -92,6 +100,7 @@ bool take_field(Event& event, std::string_view name, std::string_view value) {
   if (name == "at") return number(event.at_ms);
   if (name == "took") return number(event.took_ms);
   if (name == "bytes") return number(event.bytes);
+  if (name == "keys") return number(event.keys);
   if (name == "since") return number(event.since_ms);
   if (name == "count") return number(event.count);
   if (name == "from") return text(event.from);
@@ -146,9 +155,7 @@ std::string event_text(const Event& event) {
     case EventKind::witness:
       return event.nodes.empty() ? "the shard of " + event.from + " has no witness any more"
                                  : "the shard of " + event.from + " has " + who + " as witness";
-    case EventKind::dropped:
-      return who + " gave way to " + event.from + " and dropped " + std::to_string(event.bytes) +
-             " bytes of writes, from about " + time_text(event.since_ms) + " to " + time_text(event.at_ms);
+    case EventKind::dropped: return dropped_event_text(event);
   }
   return "";
 }
@@ -169,6 +176,7 @@ std::string encode_event(const Event& event) {
   add("slots", event.slots);
   add("took", event.took_ms == 0 ? "" : std::to_string(event.took_ms));
   add("bytes", event.bytes == 0 ? "" : std::to_string(event.bytes));
+  add("keys", event.keys == 0 ? "" : std::to_string(event.keys));
   add("since", event.since_ms <= 0 ? "" : std::to_string(event.since_ms));
   return text;
 }

@@ -25,7 +25,7 @@ enum class EventKind : std::uint8_t {
   no_majority,  // `nodes`: the members of a shard
   majority,     // again
   witness,      // `nodes` are the witnesses of the shard of `from` now
-  dropped,      // `nodes` gave way to `from`, and dropped `bytes` that were written after `since_ms`
+  dropped,  // `nodes` gave way to `from`, and dropped `bytes` written after `since_ms`, or `keys` of `slots`; `cause`
 };
 
 struct Event {
@@ -35,7 +35,7 @@ struct Event {
   std::uint64_t count = 0;         // of all of them
   std::string from, cause, slots;
   std::uint64_t took_ms = 0;
-  std::uint64_t bytes = 0;
+  std::uint64_t bytes = 0, keys = 0;
   std::int64_t since_ms = 0;
   friend bool operator==(const Event&, const Event&) = default;
 };

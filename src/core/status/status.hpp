@@ -70,6 +70,7 @@ void note_members(Machine& m, const contract::MembershipChanged& next);  // befo
 void note_provider(Machine& m, const contract::ProviderStatus& next);    // likewise
 void note_register(Machine& m, const contract::Register& reg);
 void note_slots(Machine& m);  // of a routing table that was built anew
+void note_event(Machine& m, Event event);
 void note_lapse(Machine& m, const std::string& reason);
 void watch_primary(Machine& m);  // when rights are up to date
 // A gossip register of each shard, beside those that publish.cpp knows: how it last got its primary.

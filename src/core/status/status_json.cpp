@@ -30,6 +30,7 @@ std::string event_json(const Event& event) {
   if (event.kind == EventKind::failover) json.number("outage_ms", static_cast<std::int64_t>(event.took_ms));
   if (event.kind == EventKind::dropped)
     json.number("bytes", static_cast<std::int64_t>(event.bytes)).number("since_ms", event.since_ms);
+  if (event.keys != 0) json.number("keys", static_cast<std::int64_t>(event.keys));
   return json.text("text", event_text(event)).done();
 }
 

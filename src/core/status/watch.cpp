@@ -205,6 +205,8 @@ void note_slots(Machine& m) {
   }
 }
 
+void note_event(Machine& m, Event event) { m.status.events.add(std::move(event)); }
+
 void note_lapse(Machine& m, const std::string& reason) {
   add(m, EventKind::lease_lost, {address_of(m, m.view.self())}, "", reason);
 }

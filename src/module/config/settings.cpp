@@ -91,6 +91,7 @@ core::Settings Settings::for_core() const {
   settings.clear_bus = server_.yes("tls-cluster") && own.secrets.empty();
   settings.migration_bytes_per_second = own.migration_bytes_per_second;
   settings.serve_without_majority = own.serve_without_majority;
+  settings.core_stall_limit = milliseconds(own.core_stall_limit_ms);
   settings.shards = own.shards;
   settings.replicas = own.replicas;
   settings.rebalance = own.rebalance;

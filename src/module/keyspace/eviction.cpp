@@ -31,6 +31,12 @@ bool Eviction::goes_first(Ctx* ctx, Instant now, std::string& error) {
   return error.empty();
 }
 
+bool Eviction::has_room_for(Ctx* ctx, std::size_t bytes) const {
+  constexpr double usable = 0.9;
+  const double limit = std::strtod(BriefSetting(api_, ctx, "maxmemory").value().c_str(), nullptr);
+  return limit == 0 || api_.GetUsedMemoryRatio() + static_cast<double>(bytes) / limit <= usable;
+}
+
 // A new value of maxmemory is the one thing that begins it without a client; it goes on until there is room.
 bool Eviction::begin(Ctx* ctx) {
   if (BriefSetting(api_, ctx, "maxmemory-policy").value() == "noeviction") return false;

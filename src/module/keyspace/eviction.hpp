@@ -2,6 +2,7 @@
 // module writes: this asks for it, and tells when writing has to wait. Main thread only.
 #pragma once
 
+#include <cstddef>
 #include <string>
 
 #include "base/time.hpp"
@@ -15,6 +16,8 @@ class Eviction {
 
   // True: not now, the server evicts first. `error`: it is full, and nothing can be evicted.
   bool goes_first(Ctx* ctx, Instant now, std::string& error);
+  // Whether about `bytes` more leave a tenth of `maxmemory` free for clients, so that nothing has to be evicted.
+  bool has_room_for(Ctx* ctx, std::size_t bytes) const;
 
  private:
   bool begin(Ctx* ctx);

@@ -32,6 +32,15 @@ bool needs_valkey_9(const core::MovedKey& key) {
   return static_cast<std::uint8_t>((*key.payload)[key.payload->size() - footer_bytes]) > version_of_valkey_8;
 }
 
+// A value usually takes more memory than its serialized form.
+std::size_t estimated_memory(const std::vector<core::MovedKey>& keys) {
+  constexpr std::size_t bytes_per_key = 64;
+  std::size_t bytes = 0;
+  for (const auto& key : keys)
+    bytes += key.payload ? bytes_per_key + key.name.size() + 2 * key.payload->size() : 0;
+  return bytes;
+}
+
 }  // namespace
 
 void SlotImport::clear() {
@@ -50,7 +59,9 @@ std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const co
   } else {
     const auto& keys = std::get<core::ImportKeys>(waiting_.front());
     answer.transfer = keys.transfer;
-    if (eviction_.goes_first(ctx, now, answer.error)) return answers;
+    if (keys.may_evict && eviction_.goes_first(ctx, now, answer.error)) return answers;
+    if (!keys.may_evict && !eviction_.has_room_for(ctx, estimated_memory(keys.keys)))
+      answer.error = "the target has too little free memory, and an automatic migration evicts no keys";
     // Such a replica would skip the key and still acknowledge the offset, so a failover would lose it.
     if (replica_on_valkey_8 && std::ranges::any_of(keys.keys, needs_valkey_9))
       answer.error = "a replica runs Valkey 8, which cannot load keys from Valkey 9: upgrade it first";

@@ -19,6 +19,7 @@ namespace {
 // and so on. The last line has the first mark of a base or a shard, which stays.
 constexpr std::size_t line_bytes = 256, lines = 16;
 constexpr std::uint64_t no_base = 0;  // or an empty one, which is like any other
+constexpr std::string_view primary_word = "primary";
 
 std::size_t line_of(std::uint64_t number, bool first) {
   return first ? lines - 1 : std::min(static_cast<std::size_t>(std::countr_zero(number)), lines - 2);
@@ -52,6 +53,7 @@ std::vector<AofMarks::Mark> AofMarks::read() const {
     const auto id = ShardId::parse(shard);
     if (!words || !id) continue;
     mark.age.shard = *id;
+    if (std::string role; words >> mark.age.history >> role) mark.age.of_primary = role == primary_word;
     marks.push_back(mark);
   }
   std::ranges::sort(marks, std::greater{}, &Mark::number);
@@ -65,6 +67,12 @@ bool AofMarks::write(const Mark& mark, bool first) {
   for (const auto number :
        {mark.age.reign, mark.age.offset, mark.place.base, mark.place.part, mark.place.length, mark.print})
     text += ' ' + std::to_string(number);
+  // Older releases ignore what follows the fingerprint.
+  if (!mark.age.history.empty())
+    text.append(" ")
+        .append(mark.age.history)
+        .append(" ")
+        .append(mark.age.of_primary ? primary_word : "replica");
   std::string line = std::to_string(hash64(text)) + ' ' + text;
   line.resize(line_bytes - 1, ' ');
   line += '\n';
@@ -97,11 +105,13 @@ std::optional<AofMarks::Found> AofMarks::find() const {
   const auto manifest = read_manifest();
   if (!manifest) return std::nullopt;
   const auto base = print_of_base(*manifest);
-  std::optional<Found> cut_short;  // before all marks: whose it is, is still known
+  std::optional<Found> before_all_marks;  // whose it is, is still known
+  bool cut_short = false;
   for (const Mark& mark : read()) {
     if (mark.place.base != base || (base == no_base && mark.place.length == 0)) continue;
     const auto print = print_at(*manifest, mark.place);
-    if (!print && base != no_base) cut_short = Found{{mark.age.shard}};
+    if (!print && base != no_base) before_all_marks = Found{{mark.age.shard}, false, true};
+    cut_short |= print != mark.print;
     if (print != mark.print) continue;
     std::uint64_t behind = 0;
     for (const auto& [number, name] : manifest->parts) {
@@ -110,9 +120,11 @@ std::optional<AofMarks::Found> AofMarks::find() const {
       if (number == mark.place.part) commands.seekg(static_cast<std::streamoff>(mark.place.length));
       behind += replicated_bytes(commands);
     }
-    return Found{{mark.age.shard, mark.age.reign, mark.age.offset + behind}, behind > 0};
+    Found found{mark.age, behind > 0, cut_short};
+    found.age.offset += behind;
+    return found;
   }
-  return cut_short;
+  return before_all_marks;
 }
 
 // The time of a file is too coarse to show every change, so the manifest is also read when the last part has changed.
@@ -153,6 +165,12 @@ void AofMarks::mark(const DataAge& age, std::uint64_t unwritten) {
   if (!manifest_) return;
   waiting_ = Mark{last_.number + 1, age, {end_.base, end_.part, end_.length + unwritten}};
   write_waiting();
+}
+
+void AofMarks::close() {
+  if (!std::exchange(last_.age.of_primary, false)) return;
+  ++last_.number;
+  failed_ = !write(last_, false);
 }
 
 void AofMarks::write_waiting() {

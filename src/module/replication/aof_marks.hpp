@@ -18,6 +18,8 @@ namespace vswim::module {
 struct DataAge {
   ShardId shard;
   std::uint64_t reign = 0, offset = 0;  // as in core::KnowHistory, and in its history
+  std::string history{};                // It is empty in the marks of older releases.
+  bool of_primary = false;              // The server was the primary of this history.
   friend bool operator==(const DataAge&, const DataAge&) = default;
 };
 
@@ -28,7 +30,8 @@ class AofMarks {
 
   struct Found {
     DataAge age;
-    bool goes_on = false;  // behind the mark; the offset includes that
+    bool goes_on = false;    // behind the mark; the offset includes that
+    bool cut_short = false;  // It lacks something that a later mark says it had.
   };
   std::optional<Found> find() const;  // how old the append-only file is, as it lies there
 
@@ -38,6 +41,8 @@ class AofMarks {
   bool is_being_replaced() const;
   // After look(): the file has this data, when the server has appended so many bytes more.
   void mark(const DataAge& age, std::uint64_t unwritten);
+  // The server has stopped appending, so the file will lack what this primary writes from now on.
+  void close();
   bool failed() const { return failed_; }  // the disk did not take the last one
 
  private:

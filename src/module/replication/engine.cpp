@@ -84,9 +84,6 @@ void Engine::await_role(bool as_primary, bool belongs_elsewhere) {
 
 void Engine::follow(const core::Follow& target) {
   if (target.host.empty() || target.port == 0) return detach("the primary's address is not known yet");
-  // A replica that is pointed at another member of its shard keeps its history; a primary that steps down has
-  // to complete a sync before it may count on having the shard's, unless it handed over in a plan.
-  if (!replica_ || !attached_) synced_ = target.has_all && (!replica_ || synced_);
   // It is still at the offset of whom it followed when it was emptied, in this life or before it saved that: a partial
   // resync would leave it empty.
   emptied_ = emptied_ || (replica_ && !attached_ && keys() == 0);
@@ -106,7 +103,6 @@ void Engine::detach(std::string_view reason) {
   log_.write(NoteLevel::info, "serving nothing: " + std::string(reason));
   if (!replica_) return;
   attached_ = false;
-  synced_ = false;
   replicate(nobody_host, nobody_port);
 }
 
@@ -116,8 +112,8 @@ void Engine::flush_all() {
   const Reply reply(api_, api_.CallReplicated(ctx_, "FLUSHALL", "c", "ASYNC"));
   constexpr int restart_aof = 1, later = 1;
   if (reply.failed()) api_.ResetDataset(restart_aof, later);
-  synced_ = false;
   emptied_ = replica_;
+  histories_.forget_term(std::exchange(known_, {}).history);
 }
 
 // As the server does by itself every ten seconds. Not for the AOF ("A").
@@ -148,11 +144,22 @@ std::string Engine::find_own_end() const {
 
 void Engine::fence_off(const std::string& host, std::uint16_t port) {
   const bool known = !host.empty() && port != 0;
-  if (!replica_) synced_ = true;  // the data set is this shard's until another primary is followed
   attached_ = false;
   if (replicate(known ? host : nobody_host, known ? std::to_string(port) : nobody_port)) {
     replica_ = true;
   }
+}
+
+// `first`: Core has told of no other history since the server started.
+HistoryOrigin Engine::origin_of(const core::KnowHistory& known, bool first) const {
+  const ReplicationInfo info = read_replication();
+  if (info.history != known.history) return {};
+  // The server keeps neither the history nor the offset of an append-only file.
+  if (first && loaded_append_only_ && !info.is_replica && loaded_of_ == known.shard)
+    return {loaded_version_, 0};
+  if (histories_.shard_of(info.former_history) != known.shard || histories_.term_of(info.former_history) == 0)
+    return {};
+  return {histories_.version_at(info.former_history, info.former_end), info.former_end};
 }
 
 void Engine::know(const core::KnowHistory& known) {
@@ -160,7 +167,8 @@ void Engine::know(const core::KnowHistory& known) {
   mark_wanted_ = true;
   mark_aof();
   if (before.history == known.history && before.shard == known.shard) return;
-  if (histories_.add(known.history, known.shard, known.reign)) return;
+  if (histories_.add(known.history, known.shard, known.reign, origin_of(known, before.history.empty())))
+    return;
   log_.warning("the histories of this shard's data could not be written beside the state file");
 }
 
@@ -189,14 +197,15 @@ std::optional<std::uint64_t> Engine::unwritten_aof() const {
 }
 
 void Engine::mark_aof() {
-  if (known_.history.empty() || loading_ || !has_aof()) return;
+  if (known_.history.empty() || loading_) return;
+  if (!has_aof()) return aof_marks.close();
   if (!aof_marks.look() && !mark_wanted_) return;
   const ReplicationInfo info = read_replication();
   if (info.history != known_.history || info.sync_in_progress || emptied_) return;
   const auto unwritten = unwritten_aof();
   if (!unwritten) return;
   mark_wanted_ = false;
-  aof_marks.mark({known_.shard, known_.reign, info.offset}, *unwritten);
+  aof_marks.mark({known_.shard, known_.reign, info.offset, known_.history, !info.is_replica}, *unwritten);
   if (aof_marks.failed() && !std::exchange(warned_of_marks_, true))
     log_.warning("the age of the append-only file could not be written beside the state file");
 }
@@ -207,9 +216,14 @@ void Engine::judge_loaded_aof() {
   loaded_of_ = histories_.newest();
   if (!found || (found->goes_on && loaded_of_ && loaded_of_ != found->age.shard))
     return log_.notice("it is not known how old the append-only file is");
-  loaded_of_ = found->age.shard;
-  loaded_version_ = {"", std::max<std::uint64_t>(found->age.reign, 1),
-                     std::max<std::uint64_t>(found->age.offset, 1)};
+  const DataAge& age = found->age;
+  loaded_of_ = age.shard;
+  loaded_version_ = histories_.version_at(age.history, age.offset);
+  if (loaded_version_.history == age.history) {  // It has been written to since its history began.
+    const bool emptied = !age.history.empty() && keys() == 0 && loaded_version_.term == 0;
+    loaded_version_.term = emptied ? 0 : std::max<std::uint64_t>(age.reign, 1);
+    loaded_version_.final = (age.of_primary || age.history.empty()) && !found->cut_short;
+  }
   log_.notice("the append-only file has data of shard " + found->age.shard.hex() + " up to offset " +
               std::to_string(found->age.offset));
 }
@@ -218,13 +232,14 @@ void Engine::judge_loaded_aof() {
 void Engine::judge_loaded(const ReplicationInfo& info) {
   loaded_ = Loaded::judged;
   loaded_functions_ = has_functions();
-  if (has_aof()) return judge_loaded_aof();
+  loaded_append_only_ = has_aof();
+  if (loaded_append_only_) return judge_loaded_aof();
   const std::string& history = info.is_replica ? info.history : info.former_history;
   const auto known = histories_.shard_of(history);
   const std::uint64_t here = known ? std::max<std::uint64_t>(info.offset, 1) : 0;  // as in parse_replication
   const std::uint64_t end = info.is_replica ? here : info.former_end;
   loaded_of_ = end > 0 ? known : histories_.newest();
-  if (loaded_of_ || histories_.empty()) loaded_version_ = {history, histories_.term_of(history), end};
+  if (end > 0 && (loaded_of_ || histories_.empty())) loaded_version_ = histories_.version_at(history, end);
 }
 
 void Engine::note_name(const ReplicationInfo& info) {
@@ -239,11 +254,8 @@ core::EngineReport Engine::report(Instant now) {
   const ReplicationInfo info = read_replication();
   replica_ = info.is_replica;
   if (loaded_ == Loaded::just_now && !loading_) judge_loaded(info);
-  if (info.sync_in_progress && !info.link_up) {
-    synced_ = false;
-    if (info.is_replica) loaded_version_ = {};  // what was loaded is being replaced
-  }
-  if (info.is_replica && info.link_up) synced_ = true;
+  if (info.is_replica && info.sync_in_progress && !info.link_up)
+    loaded_version_ = {};  // It is being replaced.
   core::EngineReport report;
   report.is_replica = info.is_replica;
   report.link_up = info.link_up;
@@ -253,12 +265,14 @@ core::EngineReport Engine::report(Instant now) {
   report.history = info.history;
   note_name(info);
   if (names_.size() > 1) report.former_names.assign(names_.begin(), names_.end() - 1);
-  report.completed_sync = synced_ || !(info.is_replica || attached_);
+  report.version = histories_.version_at(info.history, info.offset);
+  if (!names_.empty()) report.origin = histories_.origin_of(names_.front());
   report.down_since_ms = info.down_since_ms;
   report.keys = keys();
   report.loaded = loaded_version_;
   report.loaded_functions = loaded_functions_;
   report.loaded_of = loaded_of_;
+  report.loaded_append_only = loaded_append_only_;
   report.replicas = info.replicas_online;
   report.syncing_replicas = info.replicas - info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();

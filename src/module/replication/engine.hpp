@@ -72,6 +72,7 @@ class Engine {
   ReplicationInfo read_replication() const;  // not by INFO, which MONITOR would show each time
   void judge_loaded(const ReplicationInfo& info);
   void judge_loaded_aof();
+  HistoryOrigin origin_of(const core::KnowHistory& known, bool first) const;
   bool has_aof() const;
   bool has_functions() const;
   std::optional<std::uint64_t> unwritten_aof() const;
@@ -86,12 +87,11 @@ class Engine {
   bool replica_ = false;
   bool loading_ = false;
   std::uint32_t replicas_ = 0;
-  bool synced_ = false;  // as a replica: completed a sync since it left its own or another shard's history
   bool attached_ = false;
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
   core::DataVersion loaded_version_;
-  bool loaded_functions_ = false;
+  bool loaded_functions_ = false, loaded_append_only_ = false;
   std::optional<ShardId> loaded_of_;
   std::string refusal_;
   Instant next_refusal_{};

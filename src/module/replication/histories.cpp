@@ -2,44 +2,79 @@
 
 #include <algorithm>
 #include <fstream>
-#include <ranges>
+#include <utility>
 
 #include "module/server_api/numbers.hpp"
 #include "runtime/replace_file.hpp"
 
 namespace vswim::module {
 namespace {
-// The line "term 7" belongs to the history above it. Older releases skip it, because it names no shard.
-constexpr std::string_view term_word = "term";
+// Lines such as "term 7" belong to the history above them. Older releases skip them, because they name no shard.
+constexpr std::string_view term_word = "term", start_word = "start", origin_word = "origin";
+
+std::string line_of(std::string_view name, const std::string& value) {
+  return std::string(name) + ' ' + value + '\n';
+}
 }  // namespace
 
 void Histories::open(const std::string& path) {
   path_ = path;
   known_.clear();
   std::ifstream file(path);
-  for (std::string history, shard; file >> history >> shard;) {
-    if (const auto id = ShardId::parse(shard)) known_.push_back({history, *id});
-    if (history == term_word && !known_.empty()) known_.back().term = leading_number<std::uint64_t>(shard);
+  for (std::string name, value; file >> name >> value;) {
+    if (const auto shard = ShardId::parse(value)) known_.push_back({name, *shard});
+    if (known_.empty()) continue;
+    Known& last = known_.back();
+    if (name == term_word) last.term = leading_number<std::uint64_t>(value);
+    if (name == start_word) last.origin.offset = leading_number<std::uint64_t>(value);
+    if (name == origin_word) last.origin.version = core::parse_version(value).value_or(core::DataVersion{});
     if (known_.size() > known_max) known_.pop_front();
   }
 }
 
-bool Histories::add(const std::string& history, const ShardId& shard, std::uint64_t term) {
-  if (shard_of(history) == shard) term = term_of(history);
+const Histories::Known* Histories::find(std::string_view history) const {
+  const auto found = std::ranges::find(known_, history, &Known::history);
+  return found == known_.end() ? nullptr : &*found;
+}
+
+bool Histories::add(const std::string& history, const ShardId& shard, std::uint64_t term,
+                    const HistoryOrigin& origin) {
+  const Known* before = find(history);
+  const bool keeps = before != nullptr && before->shard == shard && before->term != 0;
+  Known added = keeps ? *before : Known{history, shard, term, origin};
   std::erase_if(known_, [&](const Known& known) { return known.history == history; });
-  known_.push_back({history, shard, term});
+  known_.push_back(std::move(added));
   if (known_.size() > known_max) known_.pop_front();
   return save();
 }
 
-std::optional<ShardId> Histories::shard_of(std::string_view history) const {
+bool Histories::forget_term(std::string_view history) {
   const auto found = std::ranges::find(known_, history, &Known::history);
-  return found == known_.end() ? std::nullopt : std::optional(found->shard);
+  if (found == known_.end()) return true;
+  *found = Known{found->history, found->shard};
+  return save();
+}
+
+std::optional<ShardId> Histories::shard_of(std::string_view history) const {
+  const Known* known = find(history);
+  return known == nullptr ? std::nullopt : std::optional(known->shard);
 }
 
 std::uint64_t Histories::term_of(std::string_view history) const {
-  const auto found = std::ranges::find(known_, history, &Known::history);
-  return found == known_.end() ? 0 : found->term;
+  const Known* known = find(history);
+  return known == nullptr ? 0 : known->term;
+}
+
+core::DataVersion Histories::origin_of(std::string_view history) const {
+  const Known* known = find(history);
+  return known == nullptr ? core::DataVersion{} : known->origin.version;
+}
+
+core::DataVersion Histories::version_at(std::string_view history, std::uint64_t offset) const {
+  const Known* known = find(history);
+  if (known != nullptr && known->origin.version.known() && offset == known->origin.offset)
+    return known->origin.version;
+  return {std::string(history), term_of(history), std::max<std::uint64_t>(offset, 1)};
 }
 
 std::optional<ShardId> Histories::newest() const {
@@ -49,9 +84,11 @@ std::optional<ShardId> Histories::newest() const {
 // A failover waits for no disk: what a power loss takes is believed as without a file.
 bool Histories::save() const {
   std::string text;
-  for (const auto& [history, shard, term] : known_) {
-    text += history + ' ' + shard.hex() + '\n';
-    text += std::string(term_word) + ' ' + std::to_string(term) + '\n';
+  for (const auto& [history, shard, term, origin] : known_) {
+    text += line_of(history, shard.hex()) + line_of(term_word, std::to_string(term));
+    if (!origin.version.known()) continue;
+    text += line_of(start_word, std::to_string(origin.offset));
+    text += line_of(origin_word, core::version_text(origin.version));
   }
   return !path_.empty() && runtime::replace_file(path_, text, runtime::Lasts::process_death);
 }

@@ -11,16 +11,27 @@
 #include <string_view>
 
 #include "base/ids.hpp"
+#include "core/data/data_version.hpp"
 
 namespace vswim::module {
+
+struct HistoryOrigin {
+  core::DataVersion version;  // what the server had when a history began; it may be unknown
+  std::uint64_t offset = 0;   // where that history began
+};
 
 class Histories {
  public:
   void open(const std::string& path);  // a missing or damaged file is an empty one
-  // False when the disk did not take it.
-  bool add(const std::string& history, const ShardId& shard, std::uint64_t term = 0);
-  std::uint64_t term_of(
-      std::string_view history) const;  // When it was first added for its shard; 0 if that is unknown.
+  // False when the disk did not take it. A history keeps the term and origin with which it was first added for its shard.
+  bool add(const std::string& history, const ShardId& shard, std::uint64_t term = 0,
+           const HistoryOrigin& origin = {});
+  // The server was emptied without leaving this history, so an empty file of it proves nothing.
+  bool forget_term(std::string_view history);
+  std::uint64_t term_of(std::string_view history) const;  // 0 if it is unknown
+  core::DataVersion origin_of(std::string_view history) const;
+  // A promotion alone makes no data newer: until something is written to a history, its copies have the version of its origin.
+  core::DataVersion version_at(std::string_view history, std::uint64_t offset) const;
   std::optional<ShardId> shard_of(std::string_view history) const;
   std::optional<ShardId> newest() const;
   bool empty() const { return known_.empty(); }
@@ -31,7 +42,9 @@ class Histories {
     std::string history;
     ShardId shard;
     std::uint64_t term = 0;
+    HistoryOrigin origin{};
   };
+  const Known* find(std::string_view history) const;
   bool save() const;
 
   std::string path_;

@@ -50,7 +50,7 @@ class RestartedPrimaries {
       if (other.node == node || !other.alive || other.shard != died.shard || other.node >= nodes_.size())
         continue;
       const auto* report = nodes_[other.node].report;
-      if (report != nullptr && report->is_replica && report->link_up && report->completed_sync &&
+      if (report != nullptr && report->is_replica && report->link_up &&
           report->history == death.report.history) {
         death.in_sync.insert(other.node);
       }
@@ -94,12 +94,12 @@ class RestartedPrimaries {
       return;  // elected
     if (!own.loaded) return;
     const auto& loaded = *own.loaded;
-    if (loaded.loaded.offset >= death.report.offset) return;                         // nothing was lost
-    if (loaded.loaded.offset > 0 && loaded.history != death.report.history) return;  // not comparable
+    if (loaded.loaded.offset >= death.report.offset) return;  // nothing was lost
+    if (loaded.loaded.offset > 0 && loaded.loaded.history != death.report.history) return;  // not comparable
     for (const auto other : death.in_sync) {
       const auto& report = *nodes_[other].report;
       if (report.history != death.report.history || report.offset < loaded.loaded.offset) continue;
-      if (report.keys == 0 || !report.completed_sync) continue;
+      if (report.keys == 0 || report.sync_in_progress) continue;
       violations_->add("I22", node_name(core.node), now,
                        "resumes as primary with offset " + std::to_string(loaded.loaded.offset) + " of " +
                            std::to_string(death.report.offset) + " while " + node_name(other) + " has " +

@@ -75,6 +75,7 @@ void Actor::end_orderly(const Words& words) {
 void Actor::restart(const Words& words) {
   auto who = from(words, 1);
   StartOptions options;
+  if (takes_ending(who, {"loading", "slowly"})) options.loading = seconds(20);
   const bool diskless = takes_ending(who, {"without", "disk"});
   options.damaged = takes_ending(who, {"damaged"});
   options.with_data = !diskless && !takes_ending(who, {"without", "data"});

@@ -26,7 +26,7 @@ std::span<const Actor::Verb> Actor::verbs() {
         "(Plain): before it is durable, or when it is and nobody has heard of it"},
        &Actor::crash},
       {{"end <node>...", "saves everything and is gone"}, &Actor::end_orderly},
-      {{"restart <node>... [without data | from the last save | without disk | damaged]",
+      {{"restart <node>... [without data | from the last save | without disk | damaged] [loading slowly]",
         "without its disk it is another node; damaged: it refuses to start, and its operator takes the disk "
         "away"},
        &Actor::restart},

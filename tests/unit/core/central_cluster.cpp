@@ -52,7 +52,6 @@ class CentralCluster : public Cluster {
     nodes_.push_back(std::make_unique<Node>());
     auto& node = *nodes_.back();
     node.settings = settings;
-    node.engine.report.completed_sync = false;
     node.core = std::make_unique<Core>(settings, node.engine.counts, now_, Rng(rng_.next()));
     node.alive = true;
     provider_.add_node(now_, settings.bus_port);
@@ -76,7 +75,6 @@ class CentralCluster : public Cluster {
     n.engine = Engine{};
     n.engine.report.keys = data.keys;
     n.engine.report.offset = n.engine.report.loaded.offset = data.offset;
-    n.engine.report.completed_sync = data.completed_sync;
     n.notes.clear();
     n.core = std::make_unique<Core>(n.settings, n.engine.counts, now_, Rng(rng_.next()));
     n.alive = true;
@@ -174,7 +172,6 @@ class CentralCluster : public Cluster {
     to.report.keys = from.report.keys;
     to.report.offset = from.report.offset;
     to.report.history = from.report.history;
-    to.report.completed_sync = true;
   }
 
   void report(std::size_t node) {
@@ -211,7 +208,6 @@ class CentralCluster : public Cluster {
                      engine.follows.reset();
                      engine.report.is_replica = false;
                      engine.report.link_up = false;
-                     engine.report.completed_sync = true;
                      return true;
                    },
                    [&](const Detach&) {

@@ -48,7 +48,6 @@ class Cluster {
   virtual void crash(std::size_t node) = 0;
   struct Data {
     std::uint64_t keys = 0, offset = 0;
-    bool completed_sync = false;
   };
   virtual void restart(std::size_t node, const Data& data) = 0;
   virtual void cut(std::size_t node, bool cut) = 0;  // nothing arrives, nothing leaves

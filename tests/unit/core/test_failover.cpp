@@ -127,7 +127,7 @@ TEST_CASE("the returning old primary follows and serves nothing as primary") {
   cluster->run_for(seconds(1));
   cluster->crash(0);
   REQUIRE(cluster->run_until([&] { return any_primary(*cluster, {1, 2}); }, seconds(3)));
-  cluster->restart(0, {5, 50, true});
+  cluster->restart(0, {5, 50});
   const std::size_t heir = is_primary(*cluster, 1) ? 1 : 2;
   cluster->run_for(seconds(2));
   CHECK_FALSE(is_primary(*cluster, 0));
@@ -179,22 +179,23 @@ TEST_CASE("replica-validity-factor bounds the age of a replica that stands") {
   settings.replica_validity_factor = 10;
   EngineReport replica;
   replica.is_replica = true;
-  replica.completed_sync = true;
   replica.down_since_ms = 175'000;  // 160 s after one node timeout is taken off: the limit
-  CHECK(why_not_stand(replica, settings).empty());
+  CHECK(why_not_stand(replica, true, settings).empty());
   replica.down_since_ms = 175'001;
-  CHECK_FALSE(why_not_stand(replica, settings).empty());
+  CHECK_FALSE(why_not_stand(replica, true, settings).empty());
   settings.replica_validity_factor = 0;
-  CHECK(why_not_stand(replica, settings).empty());
+  CHECK(why_not_stand(replica, true, settings).empty());
 }
 
 TEST_CASE("who stepped down is without a primary since its link was lost, not since it follows") {
   const SlotKeyCounts counts;
   Machine m(settings_for(0), counts, Instant{} + seconds(1), Rng(1));
-  m.engine.last_role = Follow{{}, "10.0.0.2", 6379, true};
+  m.engine.last_role = Follow{{}, "10.0.0.2", 6379};
+  m.copy.on_serving();
+  m.copy.on_new_primary(true);
   m.engine.last_role_at = m.now;
   EngineReport report;
-  report.is_replica = report.completed_sync = true;
+  report.is_replica = true;
   m.now = m.now + seconds(2);
   on_report(m, report);
   CHECK(m.engine.report.down_since_ms == 2'000);  // it never had one
@@ -233,8 +234,8 @@ TEST_CASE("who is left alone in a shard whose primary went elsewhere stands with
   cluster->run_for(seconds(2));
   cluster->crash(0);
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 1); }, seconds(10)));
-  cluster->restart(0, {1, 0, false});  // with a key, without it follows its primary elsewhere
-  cluster->engine(0).frozen = true;    // never gets a sync of its successor
+  cluster->restart(0, {1, 0});       // with a key, without it follows its primary elsewhere
+  cluster->engine(0).frozen = true;  // never gets a sync of its successor
   cluster->run_for(seconds(2));
   CHECK_FALSE(is_primary(*cluster, 0));
   CHECK(is_ok(cluster->command(1, {"REPLICATE", id_of(*cluster, 2)})));
@@ -325,8 +326,7 @@ TEST_CASE("a shutdown that fails after its hand-over leaves a node that follows,
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 1); }, seconds(1)));
   cluster->core(0).cancel_graceful_end(cluster->now());
   REQUIRE(cluster->run_until(
-      [&] { return cluster->engine(0).report.is_replica && cluster->engine(0).report.completed_sync; },
-      seconds(5)));
+      [&] { return cluster->engine(0).report.is_replica && cluster->engine(0).report.link_up; }, seconds(5)));
   cluster->run_for(seconds(3));
   cluster->core(1).begin_graceful_end(cluster->now());
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 0); }, seconds(5)));

@@ -109,7 +109,7 @@ struct Node {
     REQUIRE(core.routing().primary_here);
   }
   void follows(const NodeId& primary) {
-    engine.is_replica = engine.link_up = engine.completed_sync = true;
+    engine.is_replica = engine.link_up = true;
     engine.offset = 100;
     log_says("primaryship", primary.hex());
     run_for(milliseconds(100));

@@ -23,7 +23,7 @@ struct Replica {
   std::uint32_t rank = ~0U;
 
   Replica() {
-    engine.is_replica = engine.link_up = engine.completed_sync = true;
+    engine.is_replica = engine.link_up = true;
     engine.offset = 100;
     core.on_event(now, contract::Reset{contract::Namespace::shard, 1, self, shard});
     see(contract::Health::ok, now);

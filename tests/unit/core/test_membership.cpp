@@ -90,7 +90,7 @@ TEST_CASE("a claim made after another shard's outranks it, also when that shard 
   CHECK(cluster->core(0).routing().served[2]);
   CHECK(node_line(*cluster, 0, 0).back() == "2");
   // The forgotten node keeps its old claim in its own cluster; met again, its empty claim yields.
-  cluster->restart(1, {0, 0, false});
+  cluster->restart(1, {0, 0});
   cluster->run_for(seconds(3));
   CHECK(is_ok(cluster->command(1, {"MEET", "127.0.0.1", "7000"})));
   cluster->run_for(seconds(2));

@@ -34,8 +34,7 @@ void change_fate(Cluster& cluster, std::size_t node, Fate& fate, Rng& rng) {
   if (!fate.alive) {
     const auto& before = cluster.engine(node).report;
     const bool kept = rng.chance(700'000);
-    cluster.restart(
-        node, kept ? Cluster::Data{before.keys, before.offset, before.completed_sync} : Cluster::Data{});
+    cluster.restart(node, kept ? Cluster::Data{before.keys, before.offset} : Cluster::Data{});
     fate = {};
   } else if (fate.cut) {
     cluster.cut(node, false);

@@ -135,7 +135,7 @@ TEST_CASE("a primary that lost its only replica is given one, by one move, and k
   CHECK(replicas_of(*cluster, orphan) == 1);
   CHECK(replicas_of(*cluster, rich) == 2);
   CHECK(cluster->engine(static_cast<std::size_t>(lowest)).report.keys == 1);
-  cluster->restart(lost_replica, {1, 10, true});  // nobody goes back
+  cluster->restart(lost_replica, {1, 10});  // nobody goes back
   cluster->run_for(seconds(60));
   CHECK(replicas_of(*cluster, orphan) == 2);
   CHECK(movers(*cluster).size() == 1);
@@ -158,7 +158,7 @@ TEST_CASE("a replica that comes back within seconds is not replaced") {
   const auto cluster = uneven_cluster();
   cluster->crash(lost_replica);
   cluster->run_for(seconds(4));
-  cluster->restart(lost_replica, {0, 0, true});
+  cluster->restart(lost_replica, {0, 0});
   cluster->run_for(seconds(30));
   CHECK(movers(*cluster).empty());
   CHECK(replicas_of(*cluster, orphan) == 1);

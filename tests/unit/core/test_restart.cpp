@@ -34,7 +34,7 @@ TEST_CASE("a primary that restarts empty gives way to a replica that ran on, and
   auto cluster = shard_with_data(3);
   cluster->crash(0);
   cluster->run_for(milliseconds(50));
-  cluster->restart(0, {0, 0, false});
+  cluster->restart(0, {0, 0});
   REQUIRE(cluster->run_until(
       [&] {
         CHECK_FALSE(is_primary(*cluster, 0));
@@ -51,7 +51,7 @@ TEST_CASE("a primary that restarts with its whole data set gives way too: the re
   const auto offset = cluster->engine(0).report.offset;
   cluster->crash(0);
   cluster->run_for(milliseconds(50));
-  cluster->restart(0, {20, offset, true});
+  cluster->restart(0, {20, offset});
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 1); }, seconds(4)));
   cluster->run_for(seconds(1));
   CHECK(cluster->engine(0).follows);
@@ -61,7 +61,7 @@ TEST_CASE("when all restarted the logged primary resumes") {
   auto cluster = shard_with_data(3);
   const auto offset = cluster->engine(0).report.offset;
   for (std::size_t i = 0; i < 3; ++i) cluster->crash(i);
-  for (std::size_t i = 0; i < 3; ++i) cluster->restart(i, {20, offset, true});
+  for (std::size_t i = 0; i < 3; ++i) cluster->restart(i, {20, offset});
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 0); }, seconds(4)));
   CHECK_FALSE(any_replica_promoted(*cluster));
   CHECK(cluster->write(0, 1));
@@ -71,9 +71,9 @@ TEST_CASE(
     "when all restarted and the primary stays away, the best of what was loaded takes over after a while") {
   auto cluster = shard_with_data(4);
   for (std::size_t i = 0; i < 4; ++i) cluster->crash(i);
-  cluster->restart(1, {15, 150, false});
-  cluster->restart(2, {19, 190, false});
-  cluster->restart(3, {0, 0, false});
+  cluster->restart(1, {15, 150});
+  cluster->restart(2, {19, 190});
+  cluster->restart(3, {0, 0});
   cluster->run_for(seconds(3));
   CHECK_FALSE(any_replica_promoted(*cluster));
   REQUIRE(cluster->run_until([&] { return any_replica_promoted(*cluster); }, seconds(6)));
@@ -83,9 +83,9 @@ TEST_CASE(
 TEST_CASE("a backup of unknown age that was put in the place of a primary's data is served") {
   auto cluster = shard_with_data(3);
   for (std::size_t i = 0; i < 3; ++i) cluster->crash(i);
-  cluster->restart(0, {10, 100, false});
-  cluster->restart(1, {15, 150, false});
-  cluster->restart(2, {19, 190, false});
+  cluster->restart(0, {10, 100});
+  cluster->restart(1, {15, 150});
+  cluster->restart(2, {19, 190});
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 0); }, seconds(4)));
   CHECK_FALSE(any_replica_promoted(*cluster));
 }
@@ -94,9 +94,9 @@ TEST_CASE("when all restarted and the primary is empty, what a replica loaded fr
   auto cluster = shard_with_data(3);
   const auto offset = cluster->engine(0).report.offset;
   for (std::size_t i = 0; i < 3; ++i) cluster->crash(i);
-  cluster->restart(0, {0, 0, false});
-  cluster->restart(1, {0, 0, false});
-  cluster->restart(2, {20, offset, false});  // a server's replica has completed no sync in this life
+  cluster->restart(0, {0, 0});
+  cluster->restart(1, {0, 0});
+  cluster->restart(2, {20, offset});  // a server's replica has completed no sync in this life
   REQUIRE(cluster->run_until([&] { return any_replica_promoted(*cluster); }, seconds(6)));
   CHECK(is_primary(*cluster, 2));
   CHECK(cluster->engine(2).report.keys == 20);
@@ -108,7 +108,7 @@ TEST_CASE("an empty primary waits for a replica that is held for dead, although 
   cluster->run_for(seconds(4));
   REQUIRE(node_line(*cluster, 0, 1).at(2).find("fail") != std::string::npos);
   for (const std::size_t i : {0, 2}) cluster->crash(i);
-  for (const std::size_t i : {0, 2}) cluster->restart(i, {0, 0, false});
+  for (const std::size_t i : {0, 2}) cluster->restart(i, {0, 0});
   cluster->run_for(seconds(2));
   CHECK_FALSE(is_primary(*cluster, 0));
   cluster->cut(1, false);
@@ -119,7 +119,7 @@ TEST_CASE("an empty primary waits for a replica that is held for dead, although 
 TEST_CASE("a primary that restarts alone resumes with what it has") {
   auto cluster = shard_with_data(1);
   cluster->crash(0);
-  cluster->restart(0, {0, 0, false});
+  cluster->restart(0, {0, 0});
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 0); }, seconds(3)));
   CHECK(cluster->write(0, 100));
 }
@@ -130,11 +130,11 @@ TEST_CASE(
     auto cluster = shard_with_data(4);
     const auto offset = cluster->engine(0).report.offset;
     for (std::size_t i = 0; i < 4; ++i) cluster->crash(i);
-    for (const std::size_t i : {0, 2, 3}) cluster->restart(i, {0, 0, false});
+    for (const std::size_t i : {0, 2, 3}) cluster->restart(i, {0, 0});
     REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 0); }, seconds(12)));
     if (written) CHECK(cluster->write(0, 100));
     cluster->run_for(seconds(2));
-    cluster->restart(1, {20, offset, false});
+    cluster->restart(1, {20, offset});
     cluster->run_for(seconds(8));
     CHECK(is_primary(*cluster, written ? 0 : 1));
     for (std::size_t i = 0; i < 4; ++i) CHECK(cluster->engine(i).report.keys == (written ? 1 : 20));
@@ -147,7 +147,7 @@ TEST_CASE("an empty primary does not resume over a replica that holds data but m
   cluster->run_for(seconds(1));
   cluster->crash(0);
   cluster->run_for(milliseconds(50));
-  cluster->restart(0, {0, 0, false});
+  cluster->restart(0, {0, 0});
   cluster->run_for(seconds(10));
   CHECK_FALSE(is_primary(*cluster, 0));
   CHECK(cluster->engine(1).report.keys == 20);
@@ -156,23 +156,22 @@ TEST_CASE("an empty primary does not resume over a replica that holds data but m
 
 TEST_CASE("the restart rule, case by case") {
   const ShardId shard;
-  EngineReport own;
-  own.completed_sync = true;
-  own.offset = 100;
-  own.keys = 10;
-  CHECK(stands_after_restart(own, true, false, {shard, 100, 10}));
-  CHECK(stands_after_restart(own, true, false, {shard, 0, 0}));
-  CHECK_FALSE(stands_after_restart(own, true, true, {shard, 0, 0}));
-  CHECK_FALSE(stands_after_restart(own, true, false, {shard, 101, 10}));
-  CHECK_FALSE(stands_after_restart(own, false, false, {shard, 100, 10}));
-  CHECK_FALSE(stands_after_restart(own, false, false, {shard, 99, 10}));
-  CHECK(stands_after_restart(own, false, false, {shard, 0, 0}));
-  own.completed_sync = false;
-  CHECK_FALSE(stands_after_restart(own, true, false, {shard, 0, 0}));
-  own = EngineReport{};
-  own.completed_sync = true;
-  CHECK_FALSE(stands_after_restart(own, true, false, {shard, 0, 5}));
-  CHECK_FALSE(stands_after_restart(own, false, false, {shard, 0, 0}));
+  const RestartRival ran_on{{}, 100, 10, true}, restarted{{}, 100, 10};
+  CHECK(stands_after_restart(ran_on, {shard, 100, 10}));
+  CHECK(stands_after_restart(ran_on, {shard, 0, 0}));
+  CHECK_FALSE(stands_after_restart(ran_on, {shard, 101, 10}));
+  CHECK_FALSE(stands_after_restart(restarted, {shard, 100, 10}));
+  CHECK_FALSE(stands_after_restart(restarted, {shard, 99, 10}));
+  CHECK(stands_after_restart(restarted, {shard, 0, 0}));
+  CHECK_FALSE(stands_after_restart({{}, 0, 0, true}, {shard, 0, 5}));
+  CHECK_FALSE(stands_after_restart({}, {shard, 0, 0}));
+
+  const RestartNotice with_dump{shard, 100, 10, {"a", 3, 100}}, with_log{shard, 100, 10, {"a", 3, 100, true}};
+  RestartRival emptied{{"a", 3, 200}, 200, 0};
+  CHECK(stands_after_restart(emptied, with_dump));
+  CHECK_FALSE(stands_after_restart(emptied, with_log));
+  emptied.saved_confirmed = true;
+  CHECK(stands_after_restart(emptied, with_log));
 
   RestartView view{0, 0, {{shard, false, 0, 0, false}}, 0, false};
   CHECK(judge_restart(view) == RestartVerdict::resume);
@@ -187,22 +186,6 @@ TEST_CASE("the restart rule, case by case") {
   CHECK(judge_restart(view) == RestartVerdict::wait);
 }
 
-TEST_CASE("the versions of two files compare by history, term and offset") {
-  const auto check = [](const DataVersion& newer, const DataVersion& older) {
-    CHECK(compare(newer, older) == Age::newer);
-    CHECK(compare(older, newer) == Age::older);
-    CHECK(compare(newer, newer) == Age::equal);
-  };
-  check({"a", 3, 200}, {"a", 9, 100});  // One server saw this history earlier than the other.
-  check({"b", 4, 100}, {"a", 3, 200});
-  check({"", 4, 100}, {"", 3, 200});
-  check({"", 3, 200}, {"", 3, 100});
-  CHECK(compare({"a", 3, 100}, {}) == Age::unknown);
-  CHECK(compare({"a", 3, 200}, {"b", 0, 100}) == Age::unknown);
-  CHECK(compare({"a", 4, 200}, {"", 3, 100}) == Age::unknown);
-  CHECK(age_beside_primary({"", 3, 200}, {"", 3, 100}) == Age::unknown);
-}
-
 TEST_CASE("a log that is replayed names others on the way: that does not excuse from asking the replicas") {
   Rng rng(3);
   const auto self = rng.id<NodeId>(), other = rng.id<NodeId>();
@@ -215,7 +198,6 @@ TEST_CASE("a log that is replayed names others on the way: that does not excuse 
     core.on_event(now, contract::ShardLogUpdated{1, at, false, {{"primaryship", primary.hex(), at}}});
   };
   EngineReport empty;
-  empty.completed_sync = true;
   core.on_event(now, contract::Reset{contract::Namespace::shard, 1, self, shard});
   core.on_event(now, contract::MembershipChanged{self,
                                                  shard,
@@ -263,35 +245,9 @@ TEST_CASE(
   CHECK(written(*fresh, five, {}) == "4=ACTIVE/1,5=ACTIVE/7");
 }
 
-// Seed 352 of an older nemesis: a replica that had come from another shard, with that shard's data loaded,
-// promised to stand and did not, and the primary waited for it.
-TEST_CASE("what a node loaded in another shard is nothing to stand with in this one") {
-  EngineReport report;
-  report.keys = 10;
-  report.loaded.offset = 100;
-  SlotKeyCounts counts;
-  Machine m(Settings{}, counts, Instant{}, Rng(1));
-  m.engine.report = report;
-  CHECK(m.loaded_report().completed_sync);
-  Rng rng(5);
-  const auto here = rng.id<ShardId>(), elsewhere = rng.id<ShardId>();
-  m.engine.first_shard = elsewhere;
-  m.view.set_identity(rng.id<NodeId>(), here);
-  CHECK_FALSE(m.loaded_report().completed_sync);
-  CHECK_FALSE(m.loaded_report(true).completed_sync);
-  // What the engine remembers counts more: the node was in this shard before.
-  m.engine.report.loaded_of = here;
-  CHECK(m.loaded_report().completed_sync);
-  m.engine.first_shard = here;
-  m.engine.report.loaded_of = elsewhere;
-  CHECK_FALSE(m.loaded_report().completed_sync);
-}
-
 TEST_CASE("a server that is nobody's replica has no data of its shard for that") {
   SlotKeyCounts counts;
   Machine m(Settings{}, counts, Instant{}, Rng(1));
-  EngineReport report;
-  report.completed_sync = true;  // REPLICAOF failed, or was never sent
-  on_report(m, report);
+  on_report(m, EngineReport{});  // REPLICAOF failed, or was never sent
   CHECK_FALSE(has_copy(m));
 }

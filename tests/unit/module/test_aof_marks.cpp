@@ -85,6 +85,22 @@ TEST_CASE("only whole commands of the stream count behind a mark") {
   CHECK(bytes_of(write + std::string(100, '\0')) == write.size());
 }
 
+TEST_CASE("marks tell whether a file has all that its primary wrote") {
+  MarkedFolder folder;
+  const auto found = [&] { return folder.marks.find().value_or(AofMarks::Found{}); };
+  for (int i = 0; i < 3; ++i) {
+    folder.append();
+    folder.marks.look();
+    folder.marks.mark({folder.shard, 7, folder.offset, "history", true}, 0);
+  }
+  CHECK(found().age == DataAge{folder.shard, 7, folder.offset, "history", true});
+  CHECK_FALSE(found().cut_short);
+  folder.marks.close();
+  CHECK(found().age == DataAge{folder.shard, 7, folder.offset, "history", false});
+  std::filesystem::resize_file(folder.path / "part", 2 * one_write.size());
+  CHECK(found().cut_short);
+}
+
 TEST_CASE("marks tell how old an append-only file is, and never more than it has") {
   MarkedFolder folder;
   CHECK_FALSE(folder.at_next_start());

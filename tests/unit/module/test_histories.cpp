@@ -36,6 +36,15 @@ TEST_CASE("a restarted node knows whose data a dump is") {
   CHECK_FALSE(histories.shard_of("aa"));
   CHECK(histories.shard_of("199") == first);
 
+  const core::DataVersion origin{"198", 3, 500, true};
+  CHECK(histories.add("promoted", first, 7, {origin, 20}));
+  histories.open(path);
+  CHECK(histories.version_at("promoted", 20) == origin);
+  CHECK(histories.version_at("promoted", 21) == core::DataVersion{"promoted", 7, 21});
+  CHECK(histories.forget_term("promoted"));
+  histories.open(path);
+  CHECK(histories.version_at("promoted", 20) == core::DataVersion{"promoted", 0, 20});
+
   std::ofstream(path) << "aa " << second.hex() << "\nbb no-shard\ntorn";
   histories.open(path);
   CHECK(histories.shard_of("aa") == second);

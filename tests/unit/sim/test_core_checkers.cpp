@@ -234,8 +234,7 @@ TEST_CASE("I22 goes red when a primary resumes with less while a replica has run
     core::EngineReport report;
     report.is_replica = report.link_up = is_replica;
     report.offset = offset;
-    report.history = "h";
-    report.completed_sync = true;
+    report.history = report.loaded.history = "h";
     report.keys = keys;
     report.loaded.offset = loaded;
     return report;

@@ -38,7 +38,7 @@ TEST_CASE("a replica syncs fully once, then streams") {
   pair.primary.write("a", "1");
   pair.form();
   CHECK(pair.replica.report(pair.now).link_up);
-  CHECK(pair.replica.report(pair.now).completed_sync);
+  CHECK(pair.replica.synced());
   CHECK(pair.replica.data() == pair.primary.data());
   const auto full = pair.replica.syncs().full;
   pair.primary.write("b", "2");

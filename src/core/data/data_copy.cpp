@@ -1,0 +1,88 @@
+#include "core/data/data_copy.hpp"
+
+#include <algorithm>
+
+#include "base/assert.hpp"
+#include "base/mutation.hpp"
+
+namespace vswim::core {
+
+void DataCopy::enter(State next) {
+  VSWIM_ASSERT(next != State::loaded, "only a restart brings back what was loaded");
+  VSWIM_ASSERT(next != State::deposed || state_ == State::primary, "only a primary can be deposed");
+  VSWIM_ASSERT(next != State::behind || is_current(), "only a current copy can fall behind");
+  state_ = next;
+  VSWIM_ASSERT(owner_.has_value(), "a copy that has changed has an owner");
+  VSWIM_ASSERT(!is_intact() || owner_ == shard_, "an intact copy belongs to the server's shard");
+}
+
+void DataCopy::on_report(const EngineReport& report) {
+  has_keys_ = report.keys > 0;
+  loaded_ = report.loaded;
+  live_ = report.version;
+  if (is_as_loaded()) owner_ = report.loaded_of;
+  if (report.is_replica && report.sync_in_progress && is_intact()) enter(State::incomplete);
+  // Once the link is up, the report already describes what the new primary has sent.
+  const DataVersion own = version();
+  if (!is_current() && !report.link_up && own.known() && !supersedes(previous_, own)) previous_ = own;
+}
+
+void DataCopy::on_shard(const ShardId& shard) {
+  if (first_shard_.is_nil()) first_shard_ = shard;
+  if (shard == shard_) return;
+  shard_ = shard;
+  forget_previous();
+  if (is_intact()) enter(State::incomplete);
+}
+
+void DataCopy::on_serving() {
+  owner_ = shard_;
+  forget_previous();
+  enter(State::primary);
+}
+
+void DataCopy::on_in_sync() {
+  owner_ = shard_;
+  enter(State::in_sync);
+}
+
+void DataCopy::on_new_primary(bool handed_over) {
+  if (!is_current()) return;
+  previous_ = version();
+  enter(is_primary() && !handed_over ? State::deposed : State::behind);
+}
+
+void DataCopy::on_primary_named(Instant now) {
+  if (!is_as_loaded()) primary_named_at_ = now;
+}
+
+void DataCopy::on_up_to_date(Instant lease_end) {
+  primary_named_at_.reset();
+  informed_until_ = std::max(informed_until_, lease_end);
+}
+
+bool DataCopy::was_away(Duration limit) const {
+  return VSWIM_RULE(absence) && primary_named_at_ && *primary_named_at_ > informed_until_ + limit;
+}
+
+bool DataCopy::belongs_to_shard() const {
+  if (is_as_loaded() && !VSWIM_RULE(loaded_of)) return true;
+  return owner_.value_or(first_shard_) == shard_;
+}
+
+CopyGrade DataCopy::grade() const {
+  if (!belongs_to_shard()) return CopyGrade::none;
+  if (is_intact()) return state_ == State::deposed ? CopyGrade::deposed : CopyGrade::replicated;
+  // An empty file counts only if its history and term are on record. Otherwise the server may have been emptied on purpose.
+  const DataVersion own = version();
+  const bool rightly_empty = !own.history.empty() && own.term != 0;
+  if (own.known() && (has_keys_ || rightly_empty)) return CopyGrade::file;
+  return has_keys_ || own.known() ? CopyGrade::unverified : CopyGrade::none;
+}
+
+DataVersion DataCopy::version() const {
+  if (!belongs_to_shard() || state_ == State::incomplete) return {};
+  return is_as_loaded() ? loaded_ : live_;
+}
+
+}  // namespace vswim::core

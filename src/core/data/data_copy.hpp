@@ -1,0 +1,73 @@
+// The copy of the data that this server has in memory: whose it is, which version it has, and how far it can be trusted.
+// It is told what the server reports and which role the server is given. It knows nothing else of Core.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "base/ids.hpp"
+#include "base/time.hpp"
+#include "core/data/data_version.hpp"
+#include "core/engine.hpp"
+
+namespace vswim::core {
+
+// What a copy is worth to the shard that the server is in, from least to most.
+enum class CopyGrade : std::uint8_t {
+  none,        // The server has no data, or that of another shard.
+  unverified,  // It has a file of unknown version, or what an interrupted full sync has left.
+  deposed,     // It was the primary, and may have writes that its successor never had.
+  file,        // It has loaded a file of known version.
+  replicated,  // It has been the primary, or in sync with one, since it started.
+};
+
+class DataCopy {
+ public:
+  void on_report(const EngineReport& report);
+  void on_shard(const ShardId& shard);  // The server is a member of this shard from now on.
+  void on_serving();
+  void on_in_sync();
+  // The server is told to follow another primary. `handed_over`: that one is known to have all that this one acknowledged.
+  void on_new_primary(bool handed_over);
+  // The shard log names another primary, which the server may not follow yet.
+  void on_primary_named(Instant now);
+  // The server has the data of the primary that the shard log names. It would hear of a successor until `lease_end`.
+  void on_up_to_date(Instant lease_end);
+
+  bool is_as_loaded() const { return state_ == State::loaded; }
+  bool is_primary() const { return state_ == State::primary; }
+  bool is_current() const { return state_ == State::primary || state_ == State::in_sync; }
+  bool is_behind() const { return state_ == State::behind; }
+  bool belongs_to_shard() const;
+  CopyGrade grade() const;
+  DataVersion version() const;
+  // Another primary may have served for longer than `limit` before this server heard of it.
+  bool was_away(Duration limit) const;
+
+  // What the server had before it last got in sync with a primary. It is unknown once forget_previous() has been called.
+  const DataVersion& previous() const { return previous_; }
+  void forget_previous() { previous_ = {}; }
+
+ private:
+  enum class State : std::uint8_t {
+    loaded,      // The server has neither served nor completed a sync since it started.
+    primary,     // It serves, or did until a moment ago.
+    in_sync,     // It has completed a sync with the primary that it follows. The link may be down.
+    behind,      // It has such a copy from an earlier primary, or has handed over.
+    deposed,     // It was the primary and was replaced without a handover.
+    incomplete,  // A full sync has begun to replace the copy, or the server has changed its shard.
+  };
+  void enter(State next);
+  bool is_intact() const { return state_ != State::loaded && state_ != State::incomplete; }
+
+  State state_ = State::loaded;
+  ShardId shard_;
+  ShardId first_shard_;           // A file of unknown origin is taken for this shard's.
+  std::optional<ShardId> owner_;  // The shard whose data it is, as far as that is known.
+  DataVersion loaded_, live_, previous_;
+  bool has_keys_ = false;
+  Instant informed_until_ = Instant::long_ago();
+  std::optional<Instant> primary_named_at_;
+};
+
+}  // namespace vswim::core

@@ -1,0 +1,98 @@
+#include <catch2/catch_test_macros.hpp>
+
+#include "base/rng.hpp"
+#include "core/data/data_copy.hpp"
+
+using namespace vswim;
+using namespace vswim::core;
+
+namespace {
+
+struct StartedServer {
+  Rng rng{5};
+  ShardId here = rng.id<ShardId>(), elsewhere = rng.id<ShardId>();
+  EngineReport report;
+  DataCopy copy;
+
+  CopyGrade grade() {
+    copy.on_report(report);
+    return copy.grade();
+  }
+};
+
+}  // namespace
+
+TEST_CASE("versions compare by history, term and offset") {
+  const auto check = [](const DataVersion& newer, const DataVersion& older) {
+    CHECK(compare(newer, older) == Age::newer);
+    CHECK(compare(older, newer) == Age::older);
+    CHECK(compare(newer, newer) == Age::equal);
+  };
+  check({"a", 3, 200}, {"a", 9, 100});  // One server saw this history earlier than the other.
+  check({"b", 4, 100}, {"a", 3, 200, true});
+  check({"renamed", 3, 200}, {"a", 3, 100});
+  check({"", 4, 100}, {"", 3, 200});
+  CHECK(compare({"a", 3, 200}, {"a", 3, 100, true}) == Age::equal);
+  CHECK(compare({"a", 3, 100}, {}) == Age::unknown);
+  CHECK(compare({"a", 3, 200}, {"b", 0, 100}) == Age::unknown);
+  CHECK(compare({"a", 4, 200}, {"", 3, 100}) == Age::unknown);
+}
+
+TEST_CASE("a copy that went beyond the origin of a later history has diverged") {
+  const DataVersion origin{"a", 3, 100}, later{"b", 4, 500};
+  CHECK(compare({"a", 3, 101}, later, origin) == Age::diverged);
+  CHECK(compare({"a", 3, 100}, later, origin) == Age::older);
+  CHECK(compare({"earlier", 2, 900}, later, origin) == Age::older);
+}
+
+TEST_CASE("a version is read as it was written, and refused whole") {
+  for (const DataVersion& version : {DataVersion{"a", 3, 100}, DataVersion{"", 0, 1, true}})
+    CHECK(parse_version(version_text(version)) == version);
+  for (const char* text : {"", "a", "a:3", "a:3:0", "a:x:1", "a:3:1:", "a:3:1:more", "a b:3:1", "a:3:-1"})
+    CHECK_FALSE(parse_version(text));
+}
+
+TEST_CASE("a file counts only in the shard whose data it has") {
+  StartedServer server;
+  server.report.keys = 10;
+  server.copy.on_shard(server.elsewhere);
+  CHECK(server.grade() == CopyGrade::unverified);
+  server.report.loaded = {"a", 3, 100};
+  CHECK(server.grade() == CopyGrade::file);
+  server.copy.on_shard(server.here);
+  CHECK(server.grade() == CopyGrade::none);
+  CHECK_FALSE(server.copy.version().known());
+  server.report.loaded_of = server.here;  // The server had been in this shard before.
+  CHECK(server.grade() == CopyGrade::file);
+}
+
+TEST_CASE("a file without keys counts if its history and term are known") {
+  StartedServer server;
+  CHECK(server.grade() == CopyGrade::none);
+  server.report.loaded = {"a", 0, 100};
+  CHECK(server.grade() == CopyGrade::unverified);
+  server.report.loaded.term = 3;
+  CHECK(server.grade() == CopyGrade::file);
+}
+
+TEST_CASE("a former primary keeps its version until a full sync replaces its copy") {
+  StartedServer server;
+  server.copy.on_shard(server.here);
+  server.copy.on_serving();
+  server.report.keys = 10;
+  server.report.version = {"a", 3, 100};
+  CHECK(server.grade() == CopyGrade::replicated);
+  server.copy.on_new_primary(false);
+  server.report.is_replica = true;
+  server.report.version.offset = 150;
+  CHECK(server.grade() == CopyGrade::deposed);
+  server.report.sync_in_progress = true;
+  CHECK(server.grade() == CopyGrade::unverified);
+  CHECK_FALSE(server.copy.version().known());
+  server.report.sync_in_progress = false;
+  server.report.link_up = true;
+  server.report.version = {"b", 4, 120};
+  server.copy.on_in_sync();
+  CHECK(server.grade() == CopyGrade::replicated);
+  CHECK(server.copy.previous() == DataVersion{"a", 3, 150});
+}
