@@ -27,8 +27,8 @@ def list_of(servers):
     return '"' + ",".join(f"{s.host}:{s.port}" for s in servers) + '"'
 
 
-def native_cluster(servers=2 * SHARDS, pairs=()):
-    cluster = Cluster(servers, config=ON_DISK)
+def native_cluster(servers=2 * SHARDS, pairs=(), config=None):
+    cluster = Cluster(servers, config=ON_DISK | (config or {}))
     for server in cluster:
         server.native = True
         server.config["swim.follow"] = list_of(cluster)
@@ -168,6 +168,30 @@ def switch(server, wanted, code, *options):
     done = subprocess.run(command, capture_output=True, text=True, timeout=60 * LIMIT_FACTOR)
     check(wanted in done.stdout and (done.returncode, done.stderr) == (code, ""), f"{wanted!r}, {code}: {done}")
     return done.stdout
+
+
+@pytest.mark.module_only("from a native cluster to the module")
+@pytest.mark.versions("9.0", "9.1", reason="older clusters have one database")
+def test_a_key_in_another_database_prevents_a_takeover_at_once():
+    with native_cluster(config={"cluster-databases": 4}) as cluster:
+        (primary, follower), *_ = followed(cluster)
+        key = f"{{{tag_of(primary.nodes()[primary.id()].slots()[0])}}}"
+        equal(primary.connect().pipeline([("SELECT", 3), ("SET", key, 1)]), ["OK", "OK"], "a key in database 3")
+        check("nothing has changed" in str(follower.ask("SWIM.FOLLOW", "TAKEOVER")), "the takeover is refused")
+
+
+@pytest.mark.module_only("from a native cluster to the module")
+@pytest.mark.versions("9.0", "9.1", reason="older clusters have no atomic migrations")
+def test_a_native_migration_stands_in_the_way():
+    with native_cluster() as cluster:
+        (source, follower), (target, _), _ = followed(cluster)
+        slot = source.nodes()[source.id()].slots()[0]
+        source.call("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
+        source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", target.id())
+        switch(source, "it is migrating slots", 2)
+        wait_until(lambda: "is migrating slots" in str(follow(follower)["missing"]), "the follower names it")
+        source.call("CLUSTER", "CANCELSLOTMIGRATIONS")
+        wait_ready([follower])
 
 
 @pytest.mark.module_only("from a native cluster to the module")

@@ -86,6 +86,7 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
       lacks(row.follower + " is " + std::to_string(row.behind) + " bytes behind " + name);
     }
     if (!shard.answers) lacks(name + " does not answer");
+    if (shard.migrates) lacks(name + " is migrating slots: wait for that, or cancel it");
     report.shards.push_back(std::move(row));
   }
   for (std::size_t slot = 0; slot < slot_count; ++slot) {

@@ -30,6 +30,7 @@ struct OutsideShard {
   std::string history, former_history;
   std::uint64_t offset = 0;
   std::vector<OutsideFollower> followers;
+  bool migrates = false;  // An atomic slot migration is under way.
   bool has(std::string_view other) const {
     return !other.empty() && (history == other || former_history == other);
   }
@@ -40,8 +41,9 @@ struct OutsidePicture {
   std::string nodes;  // CLUSTER NODES
   Reply all;          // CLUSTER SHARDS
   OutsidePorts ports{};
-  bool of_module = false;  // its servers run this module,
-  bool home = false;       // with the same swim.follow, and have all slots: a server belongs in it
+  bool of_module = false;              // its servers run this module,
+  bool has_atomic_migrations = false;  // They know CLUSTER MIGRATESLOTS.
+  bool home = false;  // with the same swim.follow, and have all slots: a server belongs in it
   std::vector<std::string> replicas{};  // of a plain primary: those that are no companions
   std::uint64_t sentinels = 0;          // so many watch it
 };

@@ -17,7 +17,7 @@ constexpr std::size_t servers_max = 1'000;  // of whatever the other side tells
 using Commands = std::vector<std::vector<std::string>>;
 
 // A server of a set refuses CLUSTER as a plain one does.
-const Commands who = {{"INFO", "replication", "swim"},
+const Commands who = {{"INFO", "replication", "swim", "server"},
                       {"CLUSTER", "INFO"},
                       {"CONFIG", "GET", "swim.follow"},
                       {"CLUSTER", "MYID"}};
@@ -27,6 +27,28 @@ constexpr std::size_t info_at = 0, cluster_at = 1, setting_at = 2, id_at = 3, ma
                       nodes_at = 6;
 const Commands replication = {{"INFO", "replication"}};
 const Commands replication_and_sentinels = {replication[0], {"PUBSUB", "NUMSUB", "__sentinel__:hello"}};
+
+const Commands replication_and_migrations = {replication[0], {"CLUSTER", "GETSLOTMIGRATIONS"}};
+
+const Commands& questions_for_primaries(const OutsidePicture& picture) {
+  if (picture.nodes.empty()) return replication_and_sentinels;
+  return picture.has_atomic_migrations ? replication_and_migrations : replication;
+}
+
+std::uint64_t major_version(std::string_view info) {
+  constexpr std::uint64_t largest = 1'000;
+  const auto version = info_value(info, "valkey_version");
+  return parse_number(version.substr(0, version.find('.')), largest).value_or(0);
+}
+
+bool lists_open_migration(const Reply& reply) {
+  const auto* jobs = std::get_if<Reply::Array>(&reply.value);
+  return jobs != nullptr && std::ranges::any_of(*jobs, [](const Reply& job) {
+           const auto* state = value_of(job, "state");
+           const auto text = state == nullptr ? "success" : reply_text(*state);
+           return text != "success" && text != "failed" && text != "cancelled";
+         });
+}
 
 std::uint64_t subscribers_in(const Reply& reply) {
   const auto entries = entries_of(reply);
@@ -73,8 +95,7 @@ std::vector<OutsideQuestion> OutsideWatch::step(Instant now, const std::vector<S
     } else if (phase_ == Phase::primaries) {
       phase_ = Phase::servers;
       for (std::size_t i = 0; next_picture_ && i < next_picture_->shards.size(); ++i)
-        ask(Asked::primary, next_picture_->shards[i].primary,
-            next_picture_->nodes.empty() ? replication_and_sentinels : replication, i);
+        ask(Asked::primary, next_picture_->shards[i].primary, questions_for_primaries(*next_picture_), i);
     } else if (strangers_.empty()) {
       finish(now);
     } else {
@@ -110,6 +131,7 @@ bool OutsideWatch::on_answer(Instant, const OutsideAnswer& answer) {
       auto& told = next_picture_->shards[shard];
       told.ip = answer.ip;
       if (answer.replies.empty() || !add_replication(told, reply_text(answer.replies.front()))) break;
+      told.migrates = lists_open_migration(answer.replies.back());
       next_picture_->sentinels = subscribers_in(answer.replies.back());
       for (const auto& follower : told.followers) {
         const bool known = std::ranges::any_of(
@@ -207,6 +229,7 @@ void OutsideWatch::on_source(const ServerAddress& at, const OutsideAnswer& answe
   picture.ports = outside_ports(picture.all);
   picture.nodes = reply_text(answer.replies[nodes_at]);
   picture.of_module = runs_module(info);
+  picture.has_atomic_migrations = picture.of_module || major_version(info) >= 9;
   picture.home = picture.of_module && is_configured_alike(answer);
   keep_vanished(picture);
   source_ = at;
