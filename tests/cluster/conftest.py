@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from expect import NATIVE, PRELOAD, ROOT, SERVERS, VERSION
-from harness import check_sanitizers, end_servers, server_logs
+from harness import check_server_logs, end_servers, server_logs
 from network import enter_hub
 from rounds import SEED
 from tiers import ALL_SERVERS, OPTIONAL_SERVER, PRESENT, applies, tiers_of
@@ -70,7 +70,7 @@ def pytest_runtest_setup(item):
 @pytest.hookimpl(trylast=True)
 def pytest_runtest_call():
     """Runs after the test function has passed."""
-    check_sanitizers()
+    check_server_logs()
 
 
 @pytest.hookimpl(hookwrapper=True)

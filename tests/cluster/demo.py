@@ -17,6 +17,15 @@ from sentinels import CONFIRMED, NAME, WatchedSet
 
 KEYS = 10_000
 KEEP_RUNNING = "--keep" in sys.argv[1:]
+STOP_SCRIPT = """servers() {
+  for process in /proc/[0-9]*; do
+    case $(readlink "$process/cwd") in "$folder"/*) grep -qs valkey-server "$process/cmdline" && echo "${process#/proc/}" ;; esac
+  done
+}
+kill $(servers) 2>/dev/null
+while [ -n "$(servers)" ]; do sleep 0.2; done
+rm -rf "$folder"
+"""
 
 # The log lines that mark a failover's steps, in the successor's log.
 STEPS = (r"failover: primary .* (detected|restarted|removed)", r"failover: standing", r"failover: elected", r"promoted:")
@@ -50,6 +59,8 @@ def time_line(victim, successor, killed, killed_wall, outage):
 def run():
     folder = new_folder()
     cluster = Cluster(6, folder=folder, die_with_us=not KEEP_RUNNING)
+    if KEEP_RUNNING:
+        write_stop_script(folder)
     say(f"starting six stock valkey-servers {VERSION}: cluster-enabled no, loadmodule {MODULE.name}")
     cluster.start()
     say("valkey-cli --cluster create, one replica for each primary")
@@ -100,6 +111,8 @@ def run():
 def run_set():
     say(f"starting two stock valkey-servers {VERSION} and an arbiter: loadmodule {MODULE.name}, and")
     watched = WatchedSet(CONFIRMED, die_with_us=not KEEP_RUNNING)
+    if KEEP_RUNNING:
+        write_stop_script(watched.set.folder)
     for setting in watched.set.config.items():
         print("   ", *setting)
     print(f"    swim.sentinel-port, one of {watched.ports}; on the third swim.arbiter yes")
@@ -119,11 +132,16 @@ def run_set():
         leave("set", watched.set.all, watched.set.folder, f"-p {successor.port}", *questions)
 
 
+def write_stop_script(folder):
+    """It finds the servers by their folder, because a process id may have been used again."""
+    stop = folder / "stop"
+    stop.write_text(f"#!/bin/sh\nfolder={shlex.quote(str(folder.resolve()))}\n{STOP_SCRIPT}")
+    stop.chmod(0o755)
+    say(f"the servers outlive this program; {stop} stops them")
+
+
 def leave(what, cluster, folder, *examples):
     stop = folder / "stop"
-    pids = " ".join(str(s.pid) for s in cluster)
-    stop.write_text(f"#!/bin/sh\nkill {pids} && sleep 3; rm -rf {shlex.quote(str(folder))}\n")
-    stop.chmod(0o755)
     let_live(folder, [s.pid for s in cluster])
     program = cluster[0].program("valkey-cli")
     commands = "\n".join(f"    {program} {words}" for words in examples)

@@ -39,11 +39,13 @@ def print_logs():
     print(server_logs(), flush=True)
 
 
-def check_sanitizers():
-    """With a sanitizer preloaded: it has found nothing in any server of this test."""
-    for server in servers_of_this_test if PRELOAD else ():
+def check_server_logs():
+    """No server of this test has crashed with the module, and no sanitizer has reported anything."""
+    for server in servers_of_this_test:
         log = server.log_path.read_text(errors="replace") if server.log_path.exists() else ""
-        found = re.search(r"(ERROR: AddressSanitizer|WARNING: ThreadSanitizer|runtime error:).*(\n.*){0,30}", log)
+        signs = "ERROR: AddressSanitizer|WARNING: ThreadSanitizer|runtime error:"
+        signs += "" if server.may_crash or server.native else "|BUG REPORT START|invariant broken"
+        found = re.search(rf"({signs}).*(\n.*){{0,30}}", log)
         check(not found, f"{server}: {found and found.group(0)}")
 
 

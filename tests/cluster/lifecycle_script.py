@@ -43,7 +43,8 @@ class Deployment:
         return "CLUSTER" if self.shards else "SWIM.CLUSTER"
 
     def config(self, number):
-        config = FILES[MIXED[number % 2] if self.files == "mixed" else self.files] | {"swim.min-sync-replicas": int(self.confirmed == "yes")}
+        files = MIXED[number % 2] if self.files == "mixed" else self.files
+        config = FILES[files] | {"swim.min-sync-replicas": int(self.confirmed == "yes")}
         if not self.shards:
             return config | {"swim.slots": "no"}
         return config | {

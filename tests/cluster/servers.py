@@ -42,6 +42,7 @@ class Server:
         self.process = None
         self.die_with_us = True
         self.stopped = False  # by SIGSTOP
+        self.may_crash = False  # Otherwise a crash fails the test.
         self.shared = False  # outlives the test that made it
         self._client = None
         servers_of_this_test.append(self)

@@ -2,7 +2,16 @@
 """valkey-cli forms a cluster of three primaries and three replicas, and finds nothing to complain about."""
 import pytest
 
-from harness import NATIVE, Cluster, check, cli, equal, load_keys, main, missing_keys, say, wait_until
+from harness import NATIVE, Cluster, Skipped, check, cli, equal, load_keys, main, missing_keys, say, wait_until
+from tiers import MAIN_SERVER
+
+
+@pytest.mark.smoke
+def test_the_intended_server_and_the_module_are_tested():
+    """Otherwise the summary of a run would not show that something else was tested in their place."""
+    if NATIVE or MAIN_SERVER != "9.1":
+        raise Skipped("VSWIM_NATIVE is set, so no server loads the module" if NATIVE else "Valkey 9.1 is missing")
+    check("# swim" in Cluster(1).start()[0].call("INFO", "swim").lower(), "the module is loaded")
 
 
 @pytest.mark.smoke

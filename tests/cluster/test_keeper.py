@@ -95,6 +95,7 @@ def test_what_it_is():
 def test_nothing_is_left_behind():
     """And the next start finds its ports free, at once."""
     alone = server()
+    alone.may_crash = True
     ends = {
         "after kill -9": alone.kill,
         "after a crash": lambda: alone.connect().send(("DEBUG", "SEGFAULT")),

@@ -276,7 +276,8 @@ def test_a_shutdown_never_leaves_fewer_shards_than_configured(cluster_that_rebal
 
 
 def test_an_automatic_migration_evicts_nothing():
-    cluster = Cluster(2, config={"swim.shards": 1, "swim.replicas": 0, "swim.rebalance": "yes", "maxmemory-policy": "allkeys-lru"})
+    config = {"swim.shards": 1, "swim.replicas": 0, "swim.rebalance": "yes", "maxmemory-policy": "allkeys-lru"}
+    cluster = Cluster(2, config=config)
     for server in cluster:
         server.config["swim.seeds"] = f"{cluster[0].host}:{cluster[0].port}"
     cluster.start()

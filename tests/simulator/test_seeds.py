@@ -1,5 +1,6 @@
 """Faults drawn from seeds break no invariant. CI runs fixed seeds, and the release tier adds fresh ones."""
 import json
+import os
 import random
 import re
 
@@ -10,9 +11,9 @@ WORLDS = {
     "append_only": ["--append-only", "--confirmed"], "set": ["--set"],
 }  # fmt: skip
 
-pytestmark = pytest.mark.parametrize(
-    "first, count", [(1000, 50), (random.randrange(10**4, 10**10), 100)], ids=["fixed", "fresh"]
-)
+FRESH = int(os.environ.get("VSWIM_SEED") or random.randrange(10**4, 10**9))
+
+pytestmark = pytest.mark.parametrize("first, count", [(1000, 50), (FRESH, 100)], ids=["fixed", "fresh"])
 
 
 @pytest.mark.parametrize("world", WORLDS)

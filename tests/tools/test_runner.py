@@ -10,7 +10,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / "tools/testing"))
 
 import outcomes  # noqa: E402
-from command_line import parse, rerun_arguments  # noqa: E402
+from command_line import RERUN, parse, rerun_arguments  # noqa: E402
+from runner import remember_failures  # noqa: E402
 
 SERVER_TESTS = """
 import pytest
@@ -40,6 +41,16 @@ def test_a_skip_beside_a_pass_is_visible_and_fails_ci_unless_declared(tmp_path):
         "1 passed, 0 failed, 2 skipped",
     ]
     assert [outcome.status for outcome in outcomes.reject_undeclared_skips(found)] == ["passed", "failed", "skipped"]
+
+
+@pytest.mark.parametrize("body", [
+    "Server(new_folder(), 'crashed').log_path.write_text('=== VALKEY BUG REPORT START')",
+    "thread = threading.Thread(target=lambda: 1 / 0); thread.start(); thread.join()",
+])
+def test_a_crashed_server_or_thread_fails_the_test(tmp_path, body):
+    (tmp_path / "test_it.py").write_text(f"import threading\nfrom harness import Server, new_folder\ndef test_it(): {body}\n")
+    pytest_there = (sys.executable, "-m", "pytest", "-c", ROOT / "pytest.ini", "-p", "conftest", "--junitxml=t.xml", "test_it.py")
+    assert outcomes.summary(run_entry(tmp_path, *pytest_there)) == "FAILED t::test_it\n0 passed, 1 failed, 0 skipped"
 
 
 @pytest.mark.parametrize("script, expected", [
@@ -91,3 +102,13 @@ def test_a_misspelt_argument_is_refused(word, capsys):
 ])
 def test_a_rerun_keeps_the_tier_and_repeats_what_a_failed_build_prevented(arguments, failed, expected):
     assert rerun_arguments(parse(arguments.split()), [failed]) == expected.split()
+
+
+def test_a_rerun_keeps_the_seed_and_does_not_widen_the_tier(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    RERUN.parent.mkdir()
+    first = parse([])
+    remember_failures(first, [outcomes.Outcome("servers: cluster.set_9.1::test_it", "failed")])
+    remember_failures(parse(["--rerun-failed", "-E", "set"]), [])  # A narrowed rerun forgets no failure.
+    again = parse(["--rerun-failed"])
+    assert (again.seed, again.setup, again.server_tier(*again.parts)) == (first.seed, "test", "default")

@@ -10,14 +10,16 @@ import argparse
 import dataclasses
 import json
 import pathlib
+import random
 import re
 import shutil
 import subprocess
+import typing
 
 from parts import PARTS, TIERS, Part
 
 ADDED_BY_OPTION = ("asan", "tsan", "tidy", "fuzz")
-RERUN = pathlib.Path("build/rerun.json")  # the arguments that select what failed in the last run
+RERUN = pathlib.Path("build/rerun.json")  # what failed in the last run, and how to repeat it
 BY_NAME, BY_LABEL = {"-R", "--tests-regex"}, {"-L", "--label-regex"}
 
 
@@ -27,10 +29,13 @@ class Request:
     parts: list[Part]
     ctest_options: list[str]
     setup: str | None  # the level for tools/setup
+    reach: str  # the highest tier whose tests can be selected
+    seed: int  # for the tests that draw fresh seeds
+    repeats_some: bool = False  # It is a rerun with further arguments, which may leave out some of the failed tests.
 
     def server_tier(self, part: Part) -> str:
         """The tier whose server tests this part runs."""
-        return max(reach(self.tier, self.ctest_options), part.tier or "default", key=TIERS.index)
+        return max(self.reach, part.tier or "default", key=TIERS.index)
 
     def only_lists(self) -> bool:
         return any(option.startswith(("-N", "--show-only", "--print-labels")) for option in self.ctest_options)
@@ -93,22 +98,27 @@ def make_parser() -> argparse.ArgumentParser:
 def parse(arguments: list[str], in_ci: bool = False) -> Request:
     parser = make_parser()
     options, rest = parser.parse_known_args(arguments)
+    last: dict[str, typing.Any] = {}
     if options.rerun_failed:
         if not RERUN.exists():
             parser.error("no test failed in the last run")
-        options, rest = parser.parse_known_args([*arguments, *json.loads(RERUN.read_text())])
+        last = json.loads(RERUN.read_text())
+        options, rest = parser.parse_known_args([*arguments, *last["arguments"]])
     ctest_options, names = separate(rest)
     for name in set(names) - {part.name for part in PARTS}:
         parser.error(f"unknown option or part '{name}'; the parts are: {', '.join(part.name for part in PARTS)}")
 
     tier = "release" if options.release else "ci" if options.ci or in_ci else "default"
+    reached = last.get("reach", reach(tier, ctest_options))
     if not names:
         names = [part.name for part in parts_of(tier)]
-        names += [part.name for part in parts_of(reach(tier, ctest_options)) if part.preset in ("release", "mutation")]
+        names += [part.name for part in parts_of(reached) if part.preset in ("release", "mutation")]
     parts = [part for part in PARTS if part.name in names + options.added]
     if options.quick:
         parts = [part for part in parts if not part.servers and part.name != "mutations"]
     if not parts:
         parser.error("--quick leaves out all the parts that were named")
-    needed = max([reach(tier, ctest_options), *(part.tier or "ci" for part in parts)], key=TIERS.index)
-    return Request(tier, parts, ctest_options, None if options.no_setup else needed.replace("default", "test"))
+    needed = max([reached, *(part.tier or "ci" for part in parts)], key=TIERS.index)
+    setup = None if options.no_setup else needed.replace("default", "test")
+    repeats_some = bool(last and set(arguments) - {"--rerun-failed", "--no-setup"})
+    return Request(tier, parts, ctest_options, setup, reached, last.get("seed", random.randrange(10**4, 10**9)), repeats_some)

@@ -1,5 +1,6 @@
 """Sets up, builds and runs the parts that the command line of tools/test selects."""
 import concurrent.futures
+import contextlib
 import fcntl
 import functools
 import json
@@ -99,9 +100,12 @@ def run_parts(request: Request) -> typing.Iterator[Outcome]:
 
 def remember_failures(request: Request, found: list[Outcome]) -> None:
     """The record that ctest keeps would cover only the last part."""
+    if request.repeats_some:
+        return
     RERUN.unlink(missing_ok=True)
     if failed := [outcome.name for outcome in found if outcome.status == "failed"]:
-        RERUN.write_text(json.dumps(rerun_arguments(request, failed)))
+        record = {"arguments": rerun_arguments(request, failed), "reach": request.reach, "seed": request.seed}
+        RERUN.write_text(json.dumps(record))
 
 
 def run(request: Request) -> list[Outcome]:
@@ -127,15 +131,33 @@ def run(request: Request) -> list[Outcome]:
     return found
 
 
+def descendants(pid: int) -> list[int]:
+    children = []
+    for listing in pathlib.Path(f"/proc/{pid}/task").glob("*/children"):
+        with contextlib.suppress(OSError):
+            children += [int(word) for word in listing.read_text().split()]
+    return [process for child in children for process in (child, *descendants(child))]
+
+
+def end_with_children(number: int, _frame: object) -> None:
+    """Builds and tests must not go on after the lock on the folder is released."""
+    for pid in descendants(os.getpid()):
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            os.kill(pid, number)
+    signal.signal(number, signal.SIG_DFL)
+    os.kill(os.getpid(), number)
+
+
 def main() -> int:
+    signal.signal(signal.SIGTERM, end_with_children)
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C reaches every child too, and must not wait for queued builds.
     request = parse(sys.argv[1:], in_ci=os.environ.get("CI") == "true")
     os.environ.update(
         LC_ALL="C.UTF-8", ASAN_OPTIONS="detect_leaks=1", UBSAN_OPTIONS="print_stacktrace=1", TSAN_OPTIONS="halt_on_error=1"
     )
     os.environ["PATH"] += ":/usr/sbin"
-    if request.tier != "release":
-        os.environ.setdefault("VSWIM_SEED", "1")
+    is_fresh = request.tier == "release" or any(part.name == "fresh-seeds" for part in request.parts)
+    os.environ.setdefault("VSWIM_SEED", str(request.seed if is_fresh else 1))
     try:
         found = run(request)
     except OSError as problem:
