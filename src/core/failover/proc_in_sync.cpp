@@ -278,7 +278,10 @@ bool confirmed_lives_on(const Machine& m) {
     if (node == m.failover.deposed)
       return false;  // it has told that it has lost its memory, and is not asked
     const auto* answer = offset_since(m, node, m.failover.asked);
-    if (answer == nullptr || answer->synced) return true;
+    if (answer == nullptr) return true;
+    // Listed replicas that have all just got in sync must not wait for each other.
+    const bool has_as_much = m.copy.is_current() && m.engine.report.offset >= answer->offset;
+    if (answer->synced) return !(has_as_much && is_named(m, m.view.self()));
     return !is_named(m, m.view.self()) && !has_less(m, node, *answer);
   });
 }

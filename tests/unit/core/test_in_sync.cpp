@@ -248,3 +248,20 @@ TEST_CASE("only who has what was confirmed takes over") {
   node.run_for(seconds(5));
   CHECK(node.stands == named);
 }
+
+TEST_CASE("listed replicas that have just got in sync do not wait for each other") {
+  const std::uint64_t offset_of_third = GENERATE(100, 200);
+  Node node;
+  node.log_says(std::string(in_sync_key), in_sync_text({{node.self, node.other, node.third}}));
+  node.follows(node.other);
+  REQUIRE_FALSE(node.core.keeps_confirmed());
+  const auto receive = [&](const NodeId& from, const CoreMessage& message) {
+    node.core.on_event(node.now, contract::ReceivedFromCore{from, encode(message)});
+  };
+  receive(node.other, RestartNotice{node.shard, 0, 0});
+  for (int i = 0; i < 50; ++i) {
+    receive(node.third, OffsetAnswer{node.shard, offset_of_third, false, true});
+    node.run_for(milliseconds(20));
+  }
+  CHECK(node.proposed.has_value() == (offset_of_third == 100));
+}
