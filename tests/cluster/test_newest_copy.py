@@ -214,6 +214,55 @@ def test_a_restarted_primary_waits_for_a_replica_that_is_loading():
         wait_until(lambda: replica.ask("DBSIZE") == 100 and primary.ask("DBSIZE") == 100, "both have the keys", 120)
 
 
+def test_a_dump_from_before_the_first_replica_gives_way():
+    with Cluster(3).start() as cluster:
+        primary, replica, other = cluster
+        cluster.create_small([primary, other], [])
+        key = f"{{{tag_of(0)}}}"
+        wait_until(lambda: primary.call("SET", key, "old"), "a write")
+        primary.call("SAVE")
+        wait_until(lambda: replica.call("CLUSTER", "REPLICATE", primary.id()), f"{replica} joins")
+        wait_until(lambda: survives_a_loss(primary), "the shard has its voters", 60)
+        primary.call("SET", key, "new")
+        cluster.wait_replicated()
+        replica.call("SAVE")
+        cluster.kill()
+        cluster.start()
+        wait_until(lambda: replica.role() == "master" and replica.call("GET", key) == "new", "the newer dump is served", 60)
+
+
+def test_a_replica_keeps_its_data_when_the_primary_crashes_during_a_full_sync():
+    data = DataSet(2, 1, config=DUMPS | {"repl-backlog-size": "16kb"}).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    primary.call("SAVE")
+    write(data, "SET", "key", "new")
+    primary.call("CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+    for _ in range(30):
+        primary.call("SET", "filler", "x" * 50_000)
+    replica.call("CONFIG", "SET", "masterauth", "")
+    wait_until(lambda: replica.replication()["master_sync_in_progress"] == "1", "the full sync has begun")
+    os.killpg(primary.pid, signal.SIGKILL)
+    primary.wait_exit()
+    data.start()
+    equal([server.call("GET", "key") for server in data.servers], ["new", "new"], "values after the restart")
+
+
+def test_a_late_replica_takes_over_from_a_primary_that_serves_without_data():
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, of=cluster.servers).start()
+        primary, (replica,) = data.primary(), data.replicas()
+        write(data, "SET", "key", "value")
+        replica.call("SAVE")
+        cluster.kill(data.servers)
+        primary.start()
+        wait_until(lambda: primary.role() == "master" and primary.call("GET", "key") is None, "it serves without data", 60)
+        data.start()
+        wait_until(lambda: [server.call("GET", "key") for server in data.servers] == ["value"] * 2, "both have the key")
+
+
 def test_writes_that_a_failover_discards_are_reported():
     data = DataSet(2, 1, config=DUMPS).start()
     primary, _ = fail_over_without_last_write(data)
@@ -286,7 +335,7 @@ def test_an_automatic_migration_evicts_nothing():
     for server in cluster:
         tag = tag_of(server.nodes()[server.id()].slots()[0])
         for number in range(200):
-            wait_until(lambda: server.call("SET", f"{{{tag}}}{number}", os.urandom(50_000)), "a write")
+            wait_until(lambda: server.call("HSET", f"{{{tag}}}{number}", "compresses", "well" * 12_500), "a write")
     staying.call("CONFIG", "SET", "maxmemory", int(staying.fields("INFO", "memory")["used_memory"]) + 5_000_000)
     shut_down(leaving)
     equal(staying.fields("INFO", "stats")["evicted_keys"], "0", "evicted keys")

@@ -17,14 +17,17 @@ void DataCopy::enter(State next) {
 }
 
 void DataCopy::on_report(const EngineReport& report) {
+  const auto remember = [this] {
+    if (!is_primary() && version().known() && !supersedes(previous_, version())) previous_ = version();
+  };
+  if (!report.link_up) remember();  // This report may already be the first of a full sync.
   has_keys_ = report.keys > 0;
   loaded_ = report.loaded;
   live_ = report.version;
   if (is_as_loaded()) owner_ = report.loaded_of;
   if (report.is_replica && report.sync_in_progress && is_intact()) enter(State::incomplete);
-  // Once the link is up, the report already describes what the new primary has sent.
-  const DataVersion own = version();
-  if (!is_current() && !report.link_up && own.known() && !supersedes(previous_, own)) previous_ = own;
+  if (!report.link_up)
+    remember();  // Once the link is up, the report describes what the new primary has sent.
 }
 
 void DataCopy::on_shard(const ShardId& shard) {
@@ -72,17 +75,20 @@ bool DataCopy::belongs_to_shard() const {
 
 CopyGrade DataCopy::grade() const {
   if (!belongs_to_shard()) return CopyGrade::none;
-  if (is_intact()) return state_ == State::deposed ? CopyGrade::deposed : CopyGrade::replicated;
-  // An empty file counts only if its history and term are on record. Otherwise the server may have been emptied on purpose.
+  if (is_intact()) return state_ == State::deposed ? CopyGrade::contested : CopyGrade::replicated;
   const DataVersion own = version();
-  const bool rightly_empty = !own.history.empty() && own.term != 0;
-  if (own.known() && (has_keys_ || rightly_empty)) return CopyGrade::file;
-  return has_keys_ || own.known() ? CopyGrade::unverified : CopyGrade::none;
+  if (!own.known()) return has_keys_ ? CopyGrade::unverified : CopyGrade::none;
+  if (!is_as_loaded() || !loaded_.known()) return CopyGrade::contested;
+  // An empty file counts only if its history and term are on record. Otherwise the server may have been emptied on purpose.
+  return has_keys_ || (!own.history.empty() && own.term != 0) ? CopyGrade::file : CopyGrade::unverified;
 }
 
 DataVersion DataCopy::version() const {
-  if (!belongs_to_shard() || state_ == State::incomplete) return {};
-  return is_as_loaded() ? loaded_ : live_;
+  if (!belongs_to_shard()) return {};
+  if (is_intact()) return live_;
+  if (is_as_loaded() && loaded_.known()) return loaded_;
+  // A full sync that is interrupted leaves either the old keys or none.
+  return has_keys_ ? previous_ : DataVersion{};
 }
 
 }  // namespace vswim::core

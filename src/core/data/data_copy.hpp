@@ -15,8 +15,8 @@ namespace vswim::core {
 // What a copy is worth to the shard that the server is in, from least to most.
 enum class CopyGrade : std::uint8_t {
   none,        // The server has no data, or that of another shard.
-  unverified,  // It has a file of unknown version, or what an interrupted full sync has left.
-  deposed,     // It was the primary, and may have writes that its successor never had.
+  unverified,  // Its data has no known version.
+  contested,  // It was replaced as the primary, or a full sync has begun. It counts only if it is known to be newer.
   file,        // It has loaded a file of known version.
   replicated,  // It has been the primary, or in sync with one, since it started.
 };

@@ -42,7 +42,7 @@ void publish_discard(Machine& m, const ShardId& shard, const status::Event& even
 void check_diverged_writes(Machine& m) {
   const DataVersion& previous = m.copy.previous();
   const auto& named = m.log.primaryship();
-  if (!previous.known() || !m.copy.is_current() || !named) return;
+  if (!previous.known() || !m.copy.is_current() || !m.engine.report.link_up || !named) return;
   const auto* primary = m.view.info(named->node);
   if (primary == nullptr || !primary->origin.known()) return;
   // If the primary has written nothing yet, its version is still that of its origin.

@@ -66,9 +66,11 @@ void resume(Machine& m, const char* why) {
 void ask(Machine& m, const std::vector<NodeId>& peers) {
   if (!m.every(ask_interval, m.restart.next_ask)) return;
   const auto has = came_back_with(m);
+  // Serving without data makes nothing newer.
+  const DataVersion version = m.restart.empty ? m.engine.report.loaded : m.copy.version();
   for (const auto& peer : peers) {
     RestartNotice notice{m.view.own_shard(), has.loaded.offset, has.keys};
-    if (accepts_versions(m, peer)) notice.version = m.copy.version();
+    if (accepts_versions(m, peer)) notice.version = version;
     m.send(peer, notice);
   }
 }
@@ -235,7 +237,7 @@ void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& noti
   const auto& report = m.engine.report;
   const RestartRival own{m.copy.version(), report.offset, report.keys,
                          m.copy.is_current() || keeps_confirmed(m), has_confirmed(m)};
-  const bool counts = m.copy.grade() >= grade_against_restarted(empty) && !report.sync_in_progress;
+  const bool counts = m.copy.grade() >= grade_against_restarted(empty);
   const Age age = age_beside_primary(own, notice.version);
   const bool has_more = age == Age::newer || (empty && own.version.known());
   const bool defers = waits_for_confirmed(m) || (is_left_out(m) && !has_more);

@@ -34,12 +34,21 @@ bool nothing_is_left(const Machine& m) {
 // The grade that a copy needs now. A restarted primary has compared versions with this node before it is replaced.
 CopyGrade grade_needed(const Machine& m) {
   if (m.restart.is_announced(m.now)) return grade_against_restarted(m.restart.announced_empty);
-  if (left_alone(m)) return CopyGrade::deposed;
+  if (left_alone(m)) return CopyGrade::contested;
   const Instant lost = m.failover.lost_since;
   return lost != Instant::never() && m.now >= lost + return_time ? CopyGrade::file : CopyGrade::replicated;
 }
 
 bool was_away(const Machine& m) { return m.copy.was_away(m.settings.lease_ttl * 2); }
+
+// The primary went on for a while without this replica, so its files are probably newer. It gets time to come back with them.
+bool awaits_newer_primary(const Machine& m) {
+  const Instant lost = m.failover.lost_since;
+  const auto& unlinked = m.engine.link_lost_at;
+  return lost != Instant::never() && m.now < lost + return_time && unlinked &&
+         lost > *unlinked + m.settings.lease_ttl * 2 && !m.restart.is_announced(m.now) && !left_alone(m) &&
+         !keeps_confirmed(m);
+}
 
 bool copy_counts(const Machine& m) {
   const bool alone = left_alone(m);
@@ -60,12 +69,13 @@ bool has_usable_file(const Machine& m) {
 }  // namespace
 
 CopyGrade grade_against_restarted(bool primary_is_empty) {
-  return primary_is_empty ? CopyGrade::unverified : CopyGrade::deposed;
+  return primary_is_empty ? CopyGrade::unverified : CopyGrade::contested;
 }
 
 std::string why_not_replace_restarted(const Machine& m, bool has_copy) {
   auto report = m.engine.report;
   report.down_since_ms = 0;  // The two copies are compared, so it does not matter how long the link was down.
+  report.sync_in_progress = false;  // That primary will not finish it.
   return why_not_stand(report, has_copy, m.settings);
 }
 
@@ -103,6 +113,8 @@ bool accepts_versions(const Machine& m, const NodeId& peer) {
 
 std::string why_not_succeed(const Machine& m) {
   const auto reason = why_copy_does_not_count(m);
+  if (reason.empty() && awaits_newer_primary(m))
+    return "it had no link to the primary, and gives it 3 s to come back";
   if (reason.empty())
     return lacks_confirmed(m)
                ? "it may lack writes that were confirmed to clients, and a node that has them may "

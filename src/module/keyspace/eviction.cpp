@@ -31,10 +31,14 @@ bool Eviction::goes_first(Ctx* ctx, Instant now, std::string& error) {
   return error.empty();
 }
 
-bool Eviction::has_room_for(Ctx* ctx, std::size_t bytes) const {
+std::uint64_t Eviction::memory_limit(Ctx* ctx) const {
+  return std::strtoull(BriefSetting(api_, ctx, "maxmemory").value().c_str(), nullptr, 10);
+}
+
+bool Eviction::has_room_for(std::size_t bytes, std::uint64_t limit) const {
   constexpr double usable = 0.9;
-  const double limit = std::strtod(BriefSetting(api_, ctx, "maxmemory").value().c_str(), nullptr);
-  return limit == 0 || api_.GetUsedMemoryRatio() + static_cast<double>(bytes) / limit <= usable;
+  return limit == 0 ||
+         api_.GetUsedMemoryRatio() + static_cast<double>(bytes) / static_cast<double>(limit) <= usable;
 }
 
 // A new value of maxmemory is the one thing that begins it without a client; it goes on until there is room.

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 
 #include "base/time.hpp"
@@ -16,8 +17,9 @@ class Eviction {
 
   // True: not now, the server evicts first. `error`: it is full, and nothing can be evicted.
   bool goes_first(Ctx* ctx, Instant now, std::string& error);
-  // Whether about `bytes` more leave a tenth of `maxmemory` free for clients, so that nothing has to be evicted.
-  bool has_room_for(Ctx* ctx, std::size_t bytes) const;
+  std::uint64_t memory_limit(Ctx* ctx) const;  // `maxmemory`; 0 means none
+  // Whether about `bytes` more leave a tenth of that limit free for clients, so that nothing has to be evicted.
+  bool has_room_for(std::size_t bytes, std::uint64_t limit) const;
 
  private:
   bool begin(Ctx* ctx);

@@ -1,6 +1,7 @@
 #include "module/keyspace/slot_import.hpp"
 
 #include <algorithm>
+#include <span>
 
 #include "module/keyspace/large_value.hpp"
 #include "module/keyspace/plain_strings.hpp"
@@ -33,7 +34,7 @@ bool needs_valkey_9(const core::MovedKey& key) {
 }
 
 // A value usually takes more memory than its serialized form.
-std::size_t estimated_memory(const std::vector<core::MovedKey>& keys) {
+std::size_t estimated_memory(std::span<const core::MovedKey> keys) {
   constexpr std::size_t bytes_per_key = 64;
   std::size_t bytes = 0;
   for (const auto& key : keys)
@@ -60,12 +61,10 @@ std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const co
     const auto& keys = std::get<core::ImportKeys>(waiting_.front());
     answer.transfer = keys.transfer;
     if (keys.may_evict && eviction_.goes_first(ctx, now, answer.error)) return answers;
-    if (!keys.may_evict && !eviction_.has_room_for(ctx, estimated_memory(keys.keys)))
-      answer.error = "the target has too little free memory, and an automatic migration evicts no keys";
     // Such a replica would skip the key and still acknowledge the offset, so a failover would lose it.
     if (replica_on_valkey_8 && std::ranges::any_of(keys.keys, needs_valkey_9))
       answer.error = "a replica runs Valkey 8, which cannot load keys from Valkey 9: upgrade it first";
-    if (answer.error.empty()) answer.error = write(ctx, keys.keys);
+    if (answer.error.empty()) answer.error = write(ctx, keys);
   }
   answers.push_back(std::move(answer));
   waiting_.pop_front();
@@ -88,10 +87,15 @@ bool SlotImport::empty_further(Ctx* ctx, const core::EmptySlots& action, const c
   return empty || !error.empty();
 }
 
-std::string SlotImport::write(Ctx* ctx, const std::vector<core::MovedKey>& keys) {
+std::string SlotImport::write(Ctx* ctx, const core::ImportKeys& batch) {
+  const auto& keys = batch.keys;
+  const std::uint64_t limit = batch.may_evict ? 0 : eviction_.memory_limit(ctx);
   std::string error;
   for (auto key = keys.begin(); key != keys.end() && error.empty();) {
     const auto end = std::find_if_not(key, keys.end(), is_lasting_string);
+    // This is checked for each value, because a compressed one may take much more memory than its size suggests.
+    if (!eviction_.has_room_for(estimated_memory({key, std::max(end, std::next(key))}), limit))
+      return "the target has too little free memory, and an automatic migration evicts no keys";
     error = end == key ? write(ctx, *key) : write_strings(api_, ctx, {key, end});
     key = std::max(end, std::next(key));
   }

@@ -39,7 +39,7 @@ class SlotImport {
 
   bool empty_further(Ctx* ctx, const core::EmptySlots& action, const core::SlotKeyCounts& counts,
                      std::string& error);
-  std::string write(Ctx* ctx, const std::vector<core::MovedKey>& keys);
+  std::string write(Ctx* ctx, const core::ImportKeys& batch);
   std::string write(Ctx* ctx, const core::MovedKey& key);
 
   const Api& api_;

@@ -41,7 +41,7 @@ class AofMarks {
   bool is_being_replaced() const;
   // After look(): the file has this data, when the server has appended so many bytes more.
   void mark(const DataAge& age, std::uint64_t unwritten);
-  // The server has stopped appending, so the file will lack what this primary writes from now on.
+  // The server has stopped appending or fails to, so the file may lack writes that this primary has sent.
   void close();
   bool failed() const { return failed_; }  // the disk did not take the last one
 

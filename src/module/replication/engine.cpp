@@ -1,10 +1,14 @@
 #include "module/replication/engine.hpp"
 
+#include <sys/stat.h>
+
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "module/commands/rewriting.hpp"
 #include "module/server_api/answer.hpp"
+#include "module/server_api/brief_setting.hpp"
 #include "module/server_api/databases.hpp"
 #include "module/server_api/numbers.hpp"
 
@@ -17,6 +21,17 @@ constexpr const char* nobody_host = "127.0.0.1";
 constexpr const char* nobody_port = "1";
 // What the server refuses is told to people, and reports may come much more often.
 constexpr Duration refusal_interval = milliseconds(50);
+
+std::int64_t unix_time_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
+// 0 if there is no such file.
+std::int64_t modified_ms(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0) return 0;
+  return status.st_mtim.tv_sec * 1'000 + status.st_mtim.tv_nsec / 1'000'000;
+}
 
 }  // namespace
 
@@ -167,7 +182,9 @@ void Engine::know(const core::KnowHistory& known) {
   mark_wanted_ = true;
   mark_aof();
   if (before.history == known.history && before.shard == known.shard) return;
-  if (histories_.add(known.history, known.shard, known.reign, origin_of(known, before.history.empty())))
+  const HistoryOrigin origin = origin_of(known, before.history.empty());
+  if (histories_.add(known.history, known.shard, known.reign, origin,
+                     {unix_time_ms(), read_replication().offset}))
     return;
   log_.warning("the histories of this shard's data could not be written beside the state file");
 }
@@ -198,7 +215,7 @@ std::optional<std::uint64_t> Engine::unwritten_aof() const {
 
 void Engine::mark_aof() {
   if (known_.history.empty() || loading_) return;
-  if (!has_aof()) return aof_marks.close();
+  if (!has_aof() || refusal_ == "MISCONF") return aof_marks.close();
   if (!aof_marks.look() && !mark_wanted_) return;
   const ReplicationInfo info = read_replication();
   if (info.history != known_.history || info.sync_in_progress || emptied_) return;
@@ -240,6 +257,13 @@ void Engine::judge_loaded(const ReplicationInfo& info) {
   const std::uint64_t end = info.is_replica ? here : info.former_end;
   loaded_of_ = end > 0 ? known : histories_.newest();
   if (end > 0 && (loaded_of_ || histories_.empty())) loaded_version_ = histories_.version_at(history, end);
+  // A primary without replicas writes no history into its dump, and old histories are forgotten.
+  if (known || keys() == 0) return;
+  const auto dated =
+      histories_.version_of_old_dump(modified_ms(BriefSetting(api_, ctx_, "dbfilename").value()));
+  if (!dated.known()) return;
+  loaded_version_ = dated;
+  loaded_of_ = histories_.newest();
 }
 
 void Engine::note_name(const ReplicationInfo& info) {
@@ -266,7 +290,9 @@ core::EngineReport Engine::report(Instant now) {
   note_name(info);
   if (names_.size() > 1) report.former_names.assign(names_.begin(), names_.end() - 1);
   report.version = histories_.version_at(info.history, info.offset);
-  if (!names_.empty()) report.origin = histories_.origin_of(names_.front());
+  for (const auto& name : names_) {
+    if (!report.origin.known()) report.origin = histories_.origin_of(name);
+  }
   report.down_since_ms = info.down_since_ms;
   report.keys = keys();
   report.loaded = loaded_version_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <fstream>
+#include <iterator>
 #include <utility>
 
 #include "module/server_api/numbers.hpp"
@@ -10,7 +11,8 @@
 namespace vswim::module {
 namespace {
 // Lines such as "term 7" belong to the history above them. Older releases skip them, because they name no shard.
-constexpr std::string_view term_word = "term", start_word = "start", origin_word = "origin";
+constexpr std::string_view term_word = "term", start_word = "start", origin_word = "origin",
+                           time_word = "seen-ms", offset_word = "seen-offset";
 
 std::string line_of(std::string_view name, const std::string& value) {
   return std::string(name) + ' ' + value + '\n';
@@ -26,6 +28,8 @@ void Histories::open(const std::string& path) {
     if (known_.empty()) continue;
     Known& last = known_.back();
     if (name == term_word) last.term = leading_number<std::uint64_t>(value);
+    if (name == time_word) last.seen.unix_ms = leading_number<std::int64_t>(value);
+    if (name == offset_word) last.seen.offset = leading_number<std::uint64_t>(value);
     if (name == start_word) last.origin.offset = leading_number<std::uint64_t>(value);
     if (name == origin_word) last.origin.version = core::parse_version(value).value_or(core::DataVersion{});
     if (known_.size() > known_max) known_.pop_front();
@@ -38,13 +42,13 @@ const Histories::Known* Histories::find(std::string_view history) const {
 }
 
 bool Histories::add(const std::string& history, const ShardId& shard, std::uint64_t term,
-                    const HistoryOrigin& origin) {
+                    const HistoryOrigin& origin, FirstSeen seen) {
   const Known* before = find(history);
   const bool keeps = before != nullptr && before->shard == shard && before->term != 0;
-  Known added = keeps ? *before : Known{history, shard, term, origin};
+  Known added = keeps ? *before : Known{history, shard, term, origin, seen};
   std::erase_if(known_, [&](const Known& known) { return known.history == history; });
   known_.push_back(std::move(added));
-  if (known_.size() > known_max) known_.pop_front();
+  if (known_.size() > known_max) known_.erase(std::next(known_.begin()));  // The first one dates old dumps.
   return save();
 }
 
@@ -77,6 +81,15 @@ core::DataVersion Histories::version_at(std::string_view history, std::uint64_t 
   return {std::string(history), term_of(history), std::max<std::uint64_t>(offset, 1)};
 }
 
+core::DataVersion Histories::version_of_old_dump(std::int64_t written_ms) const {
+  const auto later =
+      std::ranges::find_if(known_, [&](const Known& known) { return known.seen.unix_ms > written_ms; });
+  if (later == known_.begin() || later == known_.end()) return {};
+  const Known& then = *std::prev(later);
+  if (then.seen.unix_ms == 0 || then.term == 0 || then.shard != newest()) return {};
+  return {then.history, then.term, std::max<std::uint64_t>(then.seen.offset, 1)};
+}
+
 std::optional<ShardId> Histories::newest() const {
   return known_.empty() ? std::nullopt : std::optional(known_.back().shard);
 }
@@ -84,8 +97,10 @@ std::optional<ShardId> Histories::newest() const {
 // A failover waits for no disk: what a power loss takes is believed as without a file.
 bool Histories::save() const {
   std::string text;
-  for (const auto& [history, shard, term, origin] : known_) {
+  for (const auto& [history, shard, term, origin, seen] : known_) {
     text += line_of(history, shard.hex()) + line_of(term_word, std::to_string(term));
+    text +=
+        line_of(time_word, std::to_string(seen.unix_ms)) + line_of(offset_word, std::to_string(seen.offset));
     if (!origin.version.known()) continue;
     text += line_of(start_word, std::to_string(origin.offset));
     text += line_of(origin_word, core::version_text(origin.version));

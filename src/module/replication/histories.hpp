@@ -20,18 +20,26 @@ struct HistoryOrigin {
   std::uint64_t offset = 0;   // where that history began
 };
 
+struct FirstSeen {
+  std::int64_t unix_ms = 0;  // 0 if it is unknown
+  std::uint64_t offset = 0;
+};
+
 class Histories {
  public:
   void open(const std::string& path);  // a missing or damaged file is an empty one
   // False when the disk did not take it. A history keeps the term and origin with which it was first added for its shard.
   bool add(const std::string& history, const ShardId& shard, std::uint64_t term = 0,
-           const HistoryOrigin& origin = {});
+           const HistoryOrigin& origin = {}, FirstSeen seen = {});
   // The server was emptied without leaving this history, so an empty file of it proves nothing.
   bool forget_term(std::string_view history);
   std::uint64_t term_of(std::string_view history) const;  // 0 if it is unknown
   core::DataVersion origin_of(std::string_view history) const;
   // A promotion alone makes no data newer: until something is written to a history, its copies have the version of its origin.
   core::DataVersion version_at(std::string_view history, std::uint64_t offset) const;
+  // For a dump whose history is not known, by the Unix time at which it was written: the least that it has if this server wrote it
+  // before its newest history began. Otherwise the version is unknown, because a user may have just put the file there.
+  core::DataVersion version_of_old_dump(std::int64_t written_ms) const;
   std::optional<ShardId> shard_of(std::string_view history) const;
   std::optional<ShardId> newest() const;
   bool empty() const { return known_.empty(); }
@@ -43,6 +51,7 @@ class Histories {
     ShardId shard;
     std::uint64_t term = 0;
     HistoryOrigin origin{};
+    FirstSeen seen{};
   };
   const Known* find(std::string_view history) const;
   bool save() const;

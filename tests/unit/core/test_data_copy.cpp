@@ -85,10 +85,13 @@ TEST_CASE("a former primary keeps its version until a full sync replaces its cop
   server.copy.on_new_primary(false);
   server.report.is_replica = true;
   server.report.version.offset = 150;
-  CHECK(server.grade() == CopyGrade::deposed);
+  CHECK(server.grade() == CopyGrade::contested);
   server.report.sync_in_progress = true;
-  CHECK(server.grade() == CopyGrade::unverified);
-  CHECK_FALSE(server.copy.version().known());
+  server.report.version.offset = 1;
+  CHECK(server.grade() == CopyGrade::contested);
+  CHECK(server.copy.version() == DataVersion{"a", 3, 150});
+  server.report.keys = 0;
+  CHECK(server.grade() == CopyGrade::none);
   server.report.sync_in_progress = false;
   server.report.link_up = true;
   server.report.version = {"b", 4, 120};

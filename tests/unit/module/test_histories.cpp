@@ -33,7 +33,7 @@ TEST_CASE("a restarted node knows whose data a dump is") {
   CHECK(histories.newest() == first);
 
   for (int i = 0; i < 200; ++i) CHECK(histories.add(std::to_string(i), first));
-  CHECK_FALSE(histories.shard_of("aa"));
+  CHECK_FALSE(histories.shard_of("cc"));
   CHECK(histories.shard_of("199") == first);
 
   const core::DataVersion origin{"198", 3, 500, true};
@@ -44,6 +44,13 @@ TEST_CASE("a restarted node knows whose data a dump is") {
   CHECK(histories.forget_term("promoted"));
   histories.open(path);
   CHECK(histories.version_at("promoted", 20) == core::DataVersion{"promoted", 0, 20});
+
+  CHECK(histories.add("early", first, 8, {}, {1'000, 70}));
+  CHECK(histories.add("late", first, 9, {}, {2'000, 90}));
+  histories.open(path);
+  CHECK(histories.version_of_old_dump(1'500) == core::DataVersion{"early", 8, 70});
+  CHECK_FALSE(histories.version_of_old_dump(500).known());
+  CHECK_FALSE(histories.version_of_old_dump(2'500).known());
 
   std::ofstream(path) << "aa " << second.hex() << "\nbb no-shard\ntorn";
   histories.open(path);
