@@ -20,7 +20,8 @@ void DataCopy::on_report(const EngineReport& report) {
   const auto remember = [this] {
     if (!is_primary() && version().known() && !supersedes(previous_, version())) previous_ = version();
   };
-  if (!report.link_up) remember();  // This report may already be the first of a full sync.
+  // A full sync may have begun, or even ended, since the last report.
+  if (!report.link_up || !is_current()) remember();
   has_keys_ = report.keys > 0;
   loaded_ = report.loaded;
   live_ = report.version;

@@ -99,3 +99,16 @@ TEST_CASE("a former primary keeps its version until a full sync replaces its cop
   CHECK(server.grade() == CopyGrade::replicated);
   CHECK(server.copy.previous() == DataVersion{"a", 3, 150});
 }
+
+TEST_CASE("the version of a file is remembered although no report saw the sync that replaced it") {
+  StartedServer server;
+  server.report.keys = 10;
+  server.report.loaded = {"a", 3, 100};
+  server.report.loaded_of = server.here;
+  server.copy.on_report(server.report);
+  server.copy.on_shard(server.here);
+  server.report.is_replica = server.report.link_up = true;
+  server.copy.on_report(server.report);
+  server.copy.on_in_sync();
+  CHECK(server.copy.previous() == server.report.loaded);
+}
