@@ -44,10 +44,13 @@ bool was_away(const Machine& m) { return m.copy.was_away(m.settings.lease_ttl * 
 // The primary went on for a while without this replica, so its files are probably newer. It gets time to come back with them.
 bool awaits_newer_primary(const Machine& m) {
   const Instant lost = m.failover.lost_since;
+  const auto& named = m.log.primaryship();
+  if (!named || lost == Instant::never() || m.now >= lost + return_time) return false;
+  if (m.restart.is_announced(m.now) || left_alone(m) || keeps_confirmed(m)) return false;
   const auto& unlinked = m.engine.link_lost_at;
-  return lost != Instant::never() && m.now < lost + return_time && unlinked &&
-         lost > *unlinked + m.settings.lease_ttl * 2 && !m.restart.is_announced(m.now) && !left_alone(m) &&
-         !keeps_confirmed(m);
+  const auto primary = m.view.offset(named->node);
+  return unlinked && lost > *unlinked + m.settings.lease_ttl * 2 && primary &&
+         primary->offset > m.engine.report.offset;
 }
 
 bool copy_counts(const Machine& m) {
