@@ -48,6 +48,8 @@ void check_diverged_writes(Machine& m) {
   // If the primary has written nothing yet, its version is still that of its origin.
   const DataVersion& origin = primary->origin;
   const Age age = compare(previous, m.copy.version(), origin);
+  if (age == Age::unknown)
+    return;  // The next report tells the term of a history that has just been received.
   const bool lost = age == Age::diverged || (age == Age::newer && previous.history == origin.history);
   if (lost && previous.offset >= origin.offset + shortest_write_bytes) {
     auto event = discard_event(m, m.view.own_shard());
