@@ -197,9 +197,11 @@ void on_new_primary(Machine& m) { m.failover.barred_note.clear(); }
 void advise_rank(Machine& m) {
   if (!m.engine.known || m.view.member(m.view.self()) == nullptr) return;
   std::uint32_t rank = rank_never;
+  // A server that has started as a primary is likely to resume, so it should not be the last to lead the log.
+  const bool is_ready = m.copy.grade() == CopyGrade::replicated || !m.engine.report.is_replica;
   if (m.primary_here) {
     rank = 0;
-  } else if (why_not_stand(m.engine.report, m.copy.grade() == CopyGrade::replicated, m.settings).empty()) {
+  } else if (why_not_stand(m.engine.report, is_ready, m.settings).empty()) {
     std::vector<Candidate> others;
     for (const auto& peer : m.view.members_of(m.view.own_shard())) {
       const auto known = m.view.offset(peer);
