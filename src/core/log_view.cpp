@@ -59,6 +59,7 @@ bool LogView::apply(const contract::ShardLogUpdated& update) {
     imports_.clear();
     formation_.reset();
     in_sync_.reset();
+    went_on_empty_.reset();
     moving_keys_.reset();
     outside_.reset();
     primaryship_.reset();
@@ -89,6 +90,11 @@ bool LogView::apply_register(const contract::Register& reg) {
     in_sync_.reset();
     // What a later version says here is no leave to become primary.
     if (reg.value) in_sync_ = {parse_in_sync(*reg.value).value_or(InSyncList{}), reg.revision};
+    return true;
+  }
+  if (reg.key == empty_key) {
+    went_on_empty_.reset();
+    if (reg.value) went_on_empty_ = parse_version(*reg.value).value_or(DataVersion{});
     return true;
   }
   if (reg.key == moving_keys_key) {

@@ -15,6 +15,7 @@
 
 #include "base/ids.hpp"
 #include "contract/types.hpp"
+#include "core/data/data_version.hpp"
 #include "core/failover/in_sync.hpp"
 #include "core/formation/word.hpp"
 #include "core/migration/migration_messages.hpp"
@@ -38,6 +39,8 @@ struct Logged {  // a register that is understood
   Value value;
   contract::Revision revision;
 };
+
+constexpr std::string_view empty_key = "empty";
 
 std::string primaryship_text(const NodeId& node, bool fenced);
 std::string slots_key(std::uint16_t bucket);
@@ -77,6 +80,9 @@ class LogView {
   const std::optional<Logged<FormationWord>>& formation() const { return formation_; }
   // Which replicas have every write that was confirmed to a client (failover/in_sync.hpp); none: nobody asked.
   const std::optional<Logged<InSyncList>>& in_sync() const { return in_sync_; }
+  // The shard went on without data after a restart, and nobody has written since. The value is the version of the empty file that
+  // its primary had loaded, which is unknown if there was none.
+  const std::optional<DataVersion>& went_on_empty() const { return went_on_empty_; }
   // Which keys MIGRATE moved last, or was about to (slots/moving_keys.hpp).
   const std::optional<Logged<MovingKeys>>& moving_keys() const { return moving_keys_; }
   // Slots that come, or came, from a primary of another cluster.
@@ -98,6 +104,7 @@ class LogView {
   contract::Revision shown_;
   std::uint64_t settled_ = 0;
   std::map<std::string, contract::Revision> registers_;
+  std::optional<DataVersion> went_on_empty_;
   std::map<JobId, Logged<ExportRegister>> exports_;
   std::map<JobId, Logged<ImportRegister>> imports_;
   std::optional<Logged<FormationWord>> formation_;

@@ -325,7 +325,7 @@ void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& qu
 void on_new_primary(Machine& m);  // is followed from now on
 void delay_bootstrap(Machine& m, Duration pause);
 // This node is to be primary: nobody was, or it is the one that the log names already.
-bool propose_itself(Machine& m);
+bool propose_itself(Machine& m, contract::Batch more = {});  // `more` is written in the same entry.
 
 // ---- proc_last_writes.cpp ----
 void take_in_last_writes(Machine& m);

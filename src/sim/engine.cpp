@@ -145,7 +145,8 @@ void Engine::follow(WorldTime now, const core::Follow& action) {
   exports_.clear();
   // A primary that gave something away, and a replica that was cut loose, have to complete a sync before they
   // count as holders of the history they follow from now on.
-  if (role_ == EngineRole::primary ? gave_ : !followed_) synced_ = false;
+  if (role_ == EngineRole::primary ? gave_ : !followed_) synced_ = handed_over_;
+  handed_over_ = false;
   gave_ = false;
   role_ = EngineRole::replica;
   followed_ = action;

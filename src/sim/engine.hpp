@@ -48,6 +48,8 @@ class Engine {
          Persistence persistence = Persistence::dump);
 
   void load_until(WorldTime end) { loading_until_ = end; }
+  // The shard log has replaced this primary over its fence, so it keeps a complete copy when it follows its successor.
+  void note_hand_over() { handed_over_ = role_ == EngineRole::primary; }
   void apply(WorldTime now, const core::EngineAction& action);
   // `may_feed`: Core::may_feed at this very moment (rule I22).
   void on_message(WorldTime now, NodeIndex from, const EngineMessage& message, bool may_feed);
@@ -122,6 +124,7 @@ class Engine {
   WorldTime rewritten_at_;
   bool synced_ = false;  // as a replica: has completed a sync of the shard's history, in this life
   bool gave_ = false;    // as a primary: has written or fed a replica
+  bool handed_over_ = false;
   std::optional<ShardId> loaded_of_;
   core::KnowHistory known_;
   bool newer_ = false;  // Core has said whose data this is, in this life

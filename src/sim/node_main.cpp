@@ -5,6 +5,7 @@
 #include "base/hash.hpp"
 #include "base/mutation.hpp"
 #include "base/overloaded.hpp"
+#include "core/log_view.hpp"
 #include "core/slots/slots.hpp"
 #include "sim/node.hpp"
 
@@ -128,8 +129,16 @@ void Node::note_event(const contract::Event& event) {
                    if (update.namespace_number != namespace_) return;
                    oracle.on_shown(world, config_.index, seen_.shard, update);
                    seen_.shown = update.revision.minor;
+                   const auto named = [&] {
+                     const auto found = shard_registers_.find("primaryship");
+                     return found == shard_registers_.end() ? std::string()
+                                                            : found->second.value.value_or("");
+                   };
+                   const bool fenced = named() == core::primaryship_text(id_, true);
                    if (update.snapshot) shard_registers_.clear();
                    for (const auto& entry : update.registers) shard_registers_[entry.key] = entry;
+                   if (fenced && !update.snapshot && !named().starts_with(id_.hex()))
+                     engine_->note_hand_over();
                  },
                  [&](const contract::GossipUpdated& update) {
                    if (update.scope != contract::Scope::global) return;
@@ -203,7 +212,7 @@ void Node::drain_core(Instant) {
 // A primaryship that Core writes: over the fence of a primary that it believes to be well, or otherwise.
 void Node::tell_proposal(const contract::Operation& operation) {
   const auto* update = std::get_if<contract::UpdateShardLog>(&operation);
-  if (update == nullptr || update->batch.size() != 1 || update->batch[0].key != "primaryship") return;
+  if (update == nullptr || update->batch.empty() || update->batch[0].key != "primaryship") return;
   if (update->batch[0].value != id_.hex()) return;
   const auto known = shard_registers_.find("primaryship");
   const auto text = known == shard_registers_.end() ? std::string() : known->second.value.value_or("");

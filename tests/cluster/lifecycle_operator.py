@@ -7,6 +7,7 @@ import signal
 import time
 
 from expect import wait_until
+from lifecycle_copies import DATA_FILES
 from lifecycle_oracle import Loss
 from lifecycle_script import SERVERS_MAX
 from processes import new_folder, take_port
@@ -15,6 +16,11 @@ from servers import Server
 
 GRACE_PERIOD_S = 10  # An orchestrator kills a server that takes longer to shut down.
 SLOW_SAVE_US = 1_000_000  # for each key
+SLOW_LOAD_US = {"no": 1_000_000, "yes": 1_000}  # by `appendonly`: for each key of a dump, or each command of an append-only file
+
+
+def delete(path):
+    shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
 
 
 def attempt(server, *command):
@@ -111,8 +117,16 @@ class Operator:
         self.lost_a_disk = True
         for server in servers:
             for path in set(server.folder.iterdir()) - {server.log_path}:
-                shutil.rmtree(path) if path.is_dir() else path.unlink()
+                delete(path)
             self.copies.note_wiped(server)
+
+    def with_data_files(self, servers):
+        self.with_machine(servers)
+        self.lost_a_disk = True
+        for server in servers:
+            for name in DATA_FILES:
+                delete(server.folder / name)
+            self.copies.note_end(server, saved=False)
 
     def with_end_of_file(self, servers):
         self.with_machine(servers)
@@ -137,6 +151,10 @@ class Operator:
 
     def wipe(self, server):
         self.take_down([server], self.with_disk, starting=[server])
+
+    def erase(self, server):
+        """It keeps its state file."""
+        self.take_down([server], self.with_data_files, starting=[server])
 
     def truncate(self, server):
         self.take_down([server], self.with_end_of_file)
@@ -179,6 +197,15 @@ class Operator:
         """This also slows down its rewrites and the full syncs that it sends, and lasts through restarts."""
         server.config["rdb-key-save-delay"] = SLOW_SAVE_US
         attempt(server, "CONFIG", "SET", "rdb-key-save-delay", SLOW_SAVE_US)
+
+    def slow_loads(self, server):
+        """From its next start on."""
+        server.config["key-load-delay"] = SLOW_LOAD_US[server.settings()["appendonly"]]
+
+    def break_link(self, server):
+        """It cannot log in at a primary until it restarts, as after a change of the password."""
+        attempt(server, "CONFIG", "SET", "masterauth", "wrong")
+        attempt(server, "CLIENT", "KILL", "TYPE", "MASTER")
 
     def fail_save(self, server):
         with contextlib.suppress(OSError):
@@ -240,6 +267,8 @@ class Operator:
         for server in self.servers:
             if server.config.pop("rdb-key-save-delay", None):
                 attempt(server, "CONFIG", "SET", "rdb-key-save-delay", 0)
+            server.config.pop("key-load-delay", None)
+            attempt(server, "CONFIG", "SET", "masterauth", "", "key-load-delay", 0)
         self.start_all()
         for server in self.servers:
             if "rdb_last_bgsave_status:err" in (attempt(server, "INFO", "persistence") or ""):

@@ -22,6 +22,7 @@ TARGETS = ("primary", "replica", "any")
 WITH_TARGET = {
     "stop": 5, "kill": 4, "lose": 3, "restart": 3, "wipe": 1, "truncate": 1, "readdress": 1, "remove": 0.5, "forget": 0.5,
     "failover": 4, "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
+    "erase": 1, "break_link": 1, "slow_loads": 1,
 }  # fmt: skip
 WITH_NUMBER = {"start": 6, "migrate": 3}
 PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2}
@@ -104,6 +105,8 @@ def draw(seed):
         rebalance=rng.choice(("yes", "no")) if shards else "no",
     )
     weights, actions = WITH_TARGET | WITH_NUMBER | PLAIN, []
+    if rng.random() < 0.5:  # Some faults need a few actions to repeat, which is rare when all of them are drawn.
+        weights = {name: 1 for name in rng.choices(list(weights), list(weights.values()), k=4)} | {"start_all": 1}
     for name in rng.choices(list(weights), list(weights.values()), k=rng.randint(6, 14)):
         target = [rng.choice(TARGETS)] if name in WITH_TARGET else []
         number = [] if name in PLAIN else [str(rng.randrange(SERVERS_MAX))]

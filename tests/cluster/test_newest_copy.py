@@ -50,6 +50,18 @@ def fail_over_without_last_write(data):
     return primary, replica
 
 
+def dropped(server):
+    return [event for event in json.loads(server.call("SWIM.EVENTS", "JSON")) if event["event"] == "dropped"]
+
+
+def bring_dump(server, *command):
+    """Gives the server the dump of a plain one that has run this command."""
+    plain = Server(server.folder.parent, "plain", native=True, config={"cluster-enabled": "no"}).start()
+    plain.call(*command)
+    plain.call("SAVE")
+    shutil.copy(plain.folder / "dump.rdb", server.folder)
+
+
 def restart(cluster, data):
     cluster.kill()
     cluster.start()
@@ -250,17 +262,93 @@ def test_a_replica_keeps_its_data_when_the_primary_crashes_during_a_full_sync():
     equal([server.call("GET", "key") for server in data.servers], ["new", "new"], "values after the restart")
 
 
-def test_a_late_replica_takes_over_from_a_primary_that_serves_without_data():
+@pytest.mark.parametrize("meanwhile", ["nothing", "failover", "restart", "write"])
+def test_a_late_replica_takes_over_from_a_shard_without_data_until_somebody_writes(meanwhile):
     with Cluster(3) as cluster:
-        data = DataSet(2, 1, of=cluster.servers).start()
-        primary, (replica,) = data.primary(), data.replicas()
-        write(data, "SET", "key", "value")
-        replica.call("SAVE")
-        cluster.kill(data.servers)
-        primary.start()
-        wait_until(lambda: primary.role() == "master" and primary.call("GET", "key") is None, "it serves without data", 60)
+        data = DataSet(3, 0, config=DUMPS, of=cluster.servers).start()
+        primary, (other, late) = data.primary(), data.replicas()
+        write(data, "SET", "key", "old")
+        late.call("SAVE")
+        cluster.kill()
+        for server in (primary, other):
+            (server.folder / "dump.rdb").unlink(missing_ok=True)
+            server.start()
+        wait_until(lambda: [s.replication().get("master_link_status") for s in data.replicas()] == ["up"], "two are empty", 60)
+        if meanwhile == "failover":
+            (replica,) = data.replicas()
+            wait_until(lambda: replica.role() == "master" or not replica.call("SWIM.CLUSTER", "FAILOVER"), "a failover")
+        elif meanwhile == "restart":
+            for server in (primary, other):
+                shut_down(server)
+            for server in (primary, other):
+                server.start()
+        elif meanwhile == "write":
+            write(data, "SET", "key", "new")
+        expected = "new" if meanwhile == "write" else None
+        wait_until(lambda: data.primary().call("GET", "key") == expected, "the shard serves", 60)
         data.start()
-        wait_until(lambda: [server.call("GET", "key") for server in data.servers] == ["value"] * 2, "both have the key")
+        wait_until(lambda: [server.call("GET", "key") for server in cluster] == [expected or "old"] * 3, "all have the key")
+
+
+def test_the_dump_that_a_set_was_formed_around_gives_way_to_a_newer_one():
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, of=cluster.servers)
+        bring_dump(data.servers[0], "SET", "key", "old")
+        write(data.start(), "SET", "key", "new")
+        data.servers[1].call("SAVE")
+        restart(cluster, data)
+        equal([server.call("GET", "key") for server in data.servers], ["new", "new"], "values after the restart")
+
+
+def test_a_replica_with_a_broken_link_lets_its_primary_restart():
+    data = DataSet(2, 1, config=DUMPS).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+    primary.call("SET", "key", "new")
+    wait_until(lambda: int(replica.replication()["master_link_down_since_seconds"]) > 3, "the link has been down for a while")
+    shut_down(primary)
+    wait_until(lambda: "gives it 3 s to come back" in replica.log(), "the replica waits for the primary")
+
+
+def test_the_append_only_file_of_the_later_term_substitutes():
+    with Cluster(5) as cluster:
+        data = DataSet(5, 0, config=APPEND_ONLY | {"swim.serve-without-majority": "yes"}, of=cluster.servers).start()
+        cluster.wait_on_disk()
+        write(data, "SET", "key", "old" * 10_000)  # The older file has the higher offset.
+        old = data.replicas()[0]
+        cluster.kill()
+        for server in cluster:
+            if server is not old:
+                server.start()
+        data.wait_whole()
+        cluster.wait_on_disk(data.running())
+        write(data, "SET", "key", "new")
+        new = data.replicas()[0]
+        shut_down(new)
+        cluster.kill()
+        old.start()
+        new.start()
+        wait_until(lambda: old.replication().get("master_link_status") == "up", "the older copy is replaced", 60)
+        equal(new.call("GET", "key"), "new", "the substitute's value")
+
+
+def test_a_takeover_after_a_restart_serves_and_the_newer_file_reports_its_loss():
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, config=APPEND_ONLY, of=cluster.servers).start()
+        cluster.wait_on_disk()
+        write(data, "SET", "key", "old")
+        primary, (survivor, _) = data.primary(), data.replicas()
+        cluster.kill([survivor])
+        write(data, "SET", "key", "x" * 1000)
+        cluster.kill()
+        survivor.start()
+        wait_until(lambda: survivor.call("SWIM.CLUSTER", "FAILOVER", "TAKEOVER"), "TAKEOVER is accepted")
+        wait_until(lambda: survivor.call("SET", "other", "value"), "the survivor serves", 60)
+        primary.start()
+        (event,) = wait_until(lambda: dropped(survivor), "the loss is reported", 60)
+        check(event["bytes"] > 1000, str(event))
 
 
 def test_writes_that_a_failover_discards_are_reported():
@@ -268,11 +356,7 @@ def test_writes_that_a_failover_discards_are_reported():
     primary, _ = fail_over_without_last_write(data)
     write(data, "SET", "key", "new")
     primary.start()
-
-    def reported():
-        return [event for event in json.loads(data.arbiters[0].call("SWIM.EVENTS", "JSON")) if event["event"] == "dropped"]
-
-    (event,) = wait_until(reported, "every server hears of the loss")
+    (event,) = wait_until(lambda: dropped(data.arbiters[0]), "every server hears of the loss")
     equal(event["nodes"], [f"{primary.host}:{primary.port}"], "who dropped writes")
     check(1000 < event["bytes"] < 1200 and "never received" in event["text"] and event["text"] in primary.log(), str(event))
 
@@ -280,10 +364,8 @@ def test_writes_that_a_failover_discards_are_reported():
 @pytest.mark.parametrize("holder", range(3))
 def test_a_set_forms_around_a_dump_that_has_only_functions(holder):
     data = DataSet(3, 0)
-    plain = Server(data.folder, "plain", native=True, config={"cluster-enabled": "no"}).start()
-    plain.call("FUNCTION", "LOAD", "#!lua name=library\nredis.register_function('one', function() return 1 end)")
-    plain.call("SAVE")
-    shutil.copy(plain.folder / "dump.rdb", data.servers[holder].folder)
+    library = "#!lua name=library\nredis.register_function('one', function() return 1 end)"
+    bring_dump(data.servers[holder], "FUNCTION", "LOAD", library)
     equal(data.start().primary().call("FCALL", "one", 0), 1, "FCALL")
 
 

@@ -18,7 +18,10 @@ void DataCopy::enter(State next) {
 
 void DataCopy::on_report(const EngineReport& report) {
   const auto remember = [this] {
-    if (!is_primary() && version().known() && !supersedes(previous_, version())) previous_ = version();
+    const DataVersion own = version();
+    if (is_primary() || !own.known()) return;
+    if (!supersedes(previous_, own)) previous_ = own;
+    if (!supersedes(before_sync_, own)) before_sync_ = own;
   };
   // A full sync may have begun, or even ended, since the last report.
   if (!report.link_up || !is_current()) remember();
@@ -35,24 +38,25 @@ void DataCopy::on_shard(const ShardId& shard) {
   if (first_shard_.is_nil()) first_shard_ = shard;
   if (shard == shard_) return;
   shard_ = shard;
-  forget_previous();
+  previous_ = before_sync_ = {};
   if (is_intact()) enter(State::incomplete);
 }
 
 void DataCopy::on_serving() {
   owner_ = shard_;
-  forget_previous();
+  previous_ = before_sync_ = {};
   enter(State::primary);
 }
 
 void DataCopy::on_in_sync() {
   owner_ = shard_;
+  before_sync_ = {};
   enter(State::in_sync);
 }
 
 void DataCopy::on_new_primary(bool handed_over) {
   if (!is_current()) return;
-  previous_ = version();
+  previous_ = before_sync_ = version();
   enter(is_primary() && !handed_over ? State::deposed : State::behind);
 }
 
@@ -89,7 +93,7 @@ DataVersion DataCopy::version() const {
   if (is_intact()) return live_;
   if (is_as_loaded() && loaded_.known()) return loaded_;
   // A full sync that is interrupted leaves either the old keys or none.
-  return has_keys_ ? previous_ : DataVersion{};
+  return has_keys_ ? before_sync_ : DataVersion{};
 }
 
 }  // namespace vswim::core

@@ -43,7 +43,6 @@ struct RestartState {
   bool proposed = false;           // this life's own proposal may have written the register
   bool asking = false;
   const char* resumes = nullptr;  // why, while the log is asked to name this node anew
-  bool empty = false;  // serves with nothing, for want of a replica that has more: one may still return
   Instant started{}, next_ask{};
   std::map<NodeId, RestartAnswer> answers;
   std::map<NodeId, Instant> promised;  // since when: to stand

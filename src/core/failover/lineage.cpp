@@ -25,8 +25,12 @@ std::optional<Founding> parse_founding(std::string_view text) {
   const auto offset = parse_number(fields["offset"], number_max);
   const auto since = parse_number(fields["since"], number_max);
   if (!of || !offset || !since) return std::nullopt;
-  return Founding{*of, *offset, static_cast<std::int64_t>(*since), fields["primary"] == "1",
-                  fields["user"] == "1"};
+  return Founding{*of,
+                  *offset,
+                  static_cast<std::int64_t>(*since),
+                  fields["primary"] == "1",
+                  fields["user"] == "1",
+                  parse_version(fields["version"]).value_or(DataVersion{})};
 }
 
 }  // namespace
@@ -36,7 +40,8 @@ std::string founding_key(const ShardId& shard) { return std::string(prefix) + sh
 std::string founding_text(const Founding& founding) {
   return "of=" + founding.of.hex() + " offset=" + std::to_string(founding.offset) +
          " since=" + std::to_string(std::max<std::int64_t>(founding.since_ms, 0)) +
-         " primary=" + (founding.was_primary ? "1" : "0") + " user=" + (founding.by_user ? "1" : "0");
+         " primary=" + (founding.was_primary ? "1" : "0") + " user=" + (founding.by_user ? "1" : "0") +
+         (founding.version.known() ? " version=" + version_text(founding.version) : "");
 }
 
 void Lineage::apply(std::string_view key, const std::optional<std::string>& value) {

@@ -1,6 +1,6 @@
 // Shards that were founded in place of others, as gossip tells it, and how any two of them are related. Pure.
 //
-//   global   takeover:<new shard>   of=<old shard> offset=<number> since=<Unix ms> primary=<0|1> user=<0|1>
+//   global   takeover:<new shard>   of=<old shard> offset=<number> since=<Unix ms> primary=<0|1> user=<0|1> [version=<text>]
 //
 // One that a server founded by itself (swim.serve-without-majority) is a substitute. Substitutes form a tree under the shard
 // that was there first; one that a user founded is in no tree, since it always wins.
@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/ids.hpp"
+#include "core/data/data_version.hpp"
 
 namespace vswim::core {
 
@@ -23,6 +24,7 @@ struct Founding {
   std::int64_t since_ms = 0;  // Unix time: it had no lease from then on; only printed
   bool was_primary = false;
   bool by_user = false;
+  DataVersion version{};  // of the founder's data
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 

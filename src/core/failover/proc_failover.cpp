@@ -154,8 +154,10 @@ void bootstrap(Machine& m) {
   if (m.due(m.bootstrap_at)) propose_itself(m);
 }
 
-bool propose_itself(Machine& m) {
-  return m.propose_primaryship(m.view.self(), [](Machine& machine, const contract::Completed& done) {
+bool propose_itself(Machine& m, contract::Batch more) {
+  more.insert(more.begin(),
+              {"primaryship", primaryship_text(m.view.self(), false), m.log.revision("primaryship")});
+  return m.propose(std::move(more), [](Machine& machine, const contract::Completed& done) {
     if (done.outcome == contract::Outcome::ok) return named_in_this_life(machine);
     delay_bootstrap(machine, retry_after);
   });

@@ -19,10 +19,13 @@ constexpr Duration stands_patience = seconds(20);      // and those that promise
 constexpr Duration lone_patience = milliseconds(500);  // before believing that there is nobody to ask
 constexpr Duration standing_limit = seconds(3);  // how long a replica pursues what a restart notice started
 
+// However often its primary has changed or restarted since, such a shard has nothing to lose to a replica that returns with data.
+bool is_still_empty(const Machine& m) { return m.log.went_on_empty() && m.engine.report.keys == 0; }
+
 // Another shard's data is nothing here. Offsets may have started again since an append-only file of an earlier term was
 // written, so such a file outranks no replica that ran on.
 EngineReport came_back_with(const Machine& m) {
-  auto has = m.copy.belongs_to_shard() ? m.engine.report : EngineReport{};
+  auto has = m.copy.belongs_to_shard() && !is_still_empty(m) ? m.engine.report : EngineReport{};
   const auto& named = m.log.primaryship();
   if (has.loaded_append_only && !(named && has.loaded.term == named->revision.minor)) has.loaded = {};
   return has;
@@ -37,7 +40,6 @@ void open_gate(Machine& m) {
   const char* why = std::exchange(m.restart.resumes, nullptr);
   m.restart.open = true;
   m.restart.asking = false;
-  m.restart.empty = why != nullptr && lost_all(m);
   if (why != nullptr) m.note(NoteLevel::notice, std::string("restart: resuming as primary: ") + why);
 }
 
@@ -53,10 +55,20 @@ std::set<NodeId> awaited(const Machine& m) {
   return has_everything(m) ? std::set<NodeId>{} : have_confirmed(m);
 }
 
+// Names this node again, and records in the same entry whether the shard goes on without data.
+bool renew(Machine& m, bool empty) {
+  if (!m.due(m.bootstrap_at)) return false;
+  if (empty == m.log.went_on_empty().has_value()) return propose_itself(m);
+  const std::string key(empty_key);
+  const DataVersion version = m.copy.version();
+  const auto text = version.known() ? version_text(version) : "unknown";
+  return propose_itself(m, {{key, empty ? std::optional(text) : std::nullopt, m.log.revision(key)}});
+}
+
 // The log says so anew: a replica that was asked long ago, and stood still since, cannot take over any more.
 void resume(Machine& m, const char* why) {
   if (VSWIM_RULE(restart_renews)) {
-    m.restart.resumes = m.due(m.bootstrap_at) && propose_itself(m) ? why : nullptr;
+    m.restart.resumes = renew(m, lost_all(m)) ? why : nullptr;
     return;
   }
   m.restart.resumes = why;
@@ -67,7 +79,7 @@ void ask(Machine& m, const std::vector<NodeId>& peers) {
   if (!m.every(ask_interval, m.restart.next_ask)) return;
   const auto has = came_back_with(m);
   // Serving without data makes nothing newer.
-  const DataVersion version = m.restart.empty ? m.engine.report.loaded : m.copy.version();
+  const DataVersion version = is_still_empty(m) ? *m.log.went_on_empty() : m.copy.version();
   for (const auto& peer : peers) {
     RestartNotice notice{m.view.own_shard(), has.loaded.offset, has.keys};
     if (accepts_versions(m, peer)) notice.version = version;
@@ -145,11 +157,14 @@ void wait_for_loading(Machine& m) {
 void ask_who_returns(Machine& m) {
   auto& r = m.restart;
   // Somebody has written: who was asked before that, and stood still since, does not take over any more either.
-  if (m.engine.report.keys > 0 && propose_itself(m)) r.empty = false;
+  if (m.engine.report.keys > 0) {
+    if (!m.log.primaryship()->fenced) renew(m, false);
+    return;
+  }
   std::erase_if(r.answers, [&](const auto& answer) {  // its next life may bring more
     return !m.view.is_alive(answer.first);
   });
-  auto peers = r.empty ? m.reachable_peers() : std::vector<NodeId>{};
+  auto peers = m.reachable_peers();
   std::erase_if(peers, [&](const NodeId& peer) { return is_known_empty(m, peer); });
   if (!peers.empty()) ask(m, peers);
 }
@@ -158,7 +173,7 @@ void ask_who_returns(Machine& m) {
 
 // Its server may be back before the cluster knows that it lives, so that FAIL says nothing here.
 bool would_wipe(const Machine& m, const ServerAddress& asker) {
-  if (!m.restart.empty || m.engine.report.keys > 0 || !VSWIM_RULE(wipe)) return false;
+  if (!is_still_empty(m) || !VSWIM_RULE(wipe)) return false;
   return std::ranges::any_of(members_at(m, asker, false),
                              [&](const NodeId& node) { return !is_known_empty(m, node); });
 }
@@ -169,9 +184,10 @@ void check_restart(Machine& m) {
   if (!named || named->node != m.view.self()) {
     if (named) r.saw_other_primary = true;
     r.open = r.asking = false;
+    r.answers.clear();
     return;
   }
-  if (r.open) return r.empty ? ask_who_returns(m) : void();
+  if (r.open) return m.log.went_on_empty() ? ask_who_returns(m) : void();
   // Named in this life: no restart. A log that is replayed names others on the way; only who was in sync with
   // one of them has its data.
   if (r.proposed || (r.saw_other_primary && m.copy.is_current())) return open_gate(m);
@@ -241,7 +257,7 @@ void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& noti
   const Age age = age_beside_primary(own, notice.version);
   const bool has_more = age == Age::newer || (empty && own.version.known());
   const bool defers = waits_for_confirmed(m) || (is_left_out(m) && !has_more);
-  const bool eligible = m.end.phase == EndState::Phase::idle &&
+  const bool eligible = m.end.phase == EndState::Phase::idle && !is_still_empty(m) &&
                         why_not_replace_restarted(m, counts).empty() &&
                         !(defers && others_have_confirmed(m, from));
   const bool stands = eligible && stands_after_restart(own, notice);
@@ -255,7 +271,7 @@ void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& noti
 
 void on_restart_answer(Machine& m, const NodeId& from, const RestartAnswer& answer) {
   const auto* sender = m.view.member(from);
-  if ((!m.restart.asking && !m.restart.empty) || answer.shard != m.view.own_shard()) return;
+  if ((!m.restart.asking && !m.log.went_on_empty()) || answer.shard != m.view.own_shard()) return;
   if (sender == nullptr || sender->shard != answer.shard) return;
   m.restart.answers[from] = answer;
   if (answer.stands) m.restart.promised.try_emplace(from, m.now);

@@ -23,6 +23,13 @@ constexpr int leases_to_meet = 5;  // until it is decided between kin that can t
 
 enum Fitness : std::uint8_t { unfit, loaded, in_sync, primary };
 
+// This is a total order, unlike the comparison of versions, so that servers never wait for each other in a circle. The offset of a
+// primary may grow while the answers travel, so its role ranks above the offset.
+auto rank_as_substitute(std::uint64_t fitness, const DataVersion& version, std::uint64_t offset) {
+  return std::tuple(fitness != unfit, version.term, fitness == primary,
+                    version.term == 0 ? 0 : version.offset, fitness, offset);
+}
+
 void ask(Machine& m, const NodeId& node) {
   m.operate(
       contract::SendToCore{node, status::encode_status(status::Question{status::of_a_substitute, false})});
@@ -162,7 +169,7 @@ void substitute(Machine& m) {
 std::uint64_t fitness_to_substitute(const Machine& m) {
   if (!m.settings.serve_without_majority || m.settings.arbiter || !m.engine.known) return unfit;
   if (m.end.phase != EndState::Phase::idle || !why_not_force(m).empty()) return unfit;
-  const bool has_slots = m.log.slots().owns_any() ||
+  const bool has_slots = m.table.slotless || m.log.slots().owns_any() ||
                          (m.table.own_route != RoutingTable::unowned &&
                           std::ranges::find(m.table.owner, m.table.own_route) != m.table.owner.end());
   const bool named = m.view.primary_of(m.view.own_shard()) == m.view.self();
@@ -205,9 +212,13 @@ void on_substitute_answer(Machine& m, const NodeId& from, const status::Facts& f
     s.gives_way_until = m.now + time_for_a_majority(m);
     return;
   }
-  // The lower id is the better one.
-  const bool better = std::tuple(facts.fitness, facts.offset, m.view.self()) >
-                      std::tuple(fitness_to_substitute(m), standing_offset(m), from);
+  // The terms of another shard's log, or those that only one side knows, say nothing.
+  const bool by_version = m.is_peer(from) && accepts_versions(m, from);
+  const auto other =
+      rank_as_substitute(facts.fitness, by_version ? facts.version : DataVersion{}, facts.offset);
+  const auto own = rank_as_substitute(fitness_to_substitute(m), by_version ? m.copy.version() : DataVersion{},
+                                      standing_offset(m));
+  const bool better = other > own || (other == own && from < m.view.self());
   // A founder has a lease for a while before it serves, and claims the slots.
   if (better || (facts.lease_ms > 0 && (m.is_peer(from) || !facts.serves))) s.is_needless = true;
 }

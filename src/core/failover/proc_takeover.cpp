@@ -51,12 +51,23 @@ std::optional<ShardId> heir_by_a_user(const Machine& m) {
   return std::nullopt;
 }
 
+// The server's own offset starts again when it loads an append-only file, so versions count where there are any.
+std::uint64_t bytes_beyond(const Machine& m, const Founding& parting) {
+  const DataVersion own = m.view.own_shard() == parting.of ? m.copy.version() : DataVersion{};
+  const Age age = compare(own, parting.version);
+  if (age == Age::equal) return 0;
+  if (age == Age::newer)
+    return own.offset > parting.version.offset ? own.offset - parting.version.offset : own.offset;
+  return m.engine.report.offset - std::min(m.engine.report.offset, parting.offset);
+}
+
 // What this node has beyond the point where the two shards parted; absent: nothing that it knows of.
 std::optional<status::Event> loss_by_following(const Machine& m, const ShardId& heir) {
   const auto* parting = m.takeovers.lineage.parting(m.view.own_shard(), heir);
-  if (parting == nullptr || m.engine.report.offset <= parting->offset) return std::nullopt;
+  const std::uint64_t bytes = parting == nullptr ? 0 : bytes_beyond(m, *parting);
+  if (bytes == 0) return std::nullopt;
   auto event = discard_event(m, heir);
-  event.bytes = m.engine.report.offset - parting->offset;
+  event.bytes = bytes;
   event.since_ms = std::min(parting->since_ms, event.at_ms);
   return event;
 }
@@ -75,6 +86,8 @@ Duration time_for_a_majority(const Machine& m) { return m.settings.lease_ttl + s
 
 void leave_with_slots(Machine& m, bool by_user) {
   m.taken_slots = m.log.slots().owned();
+  // Without a majority a restarted server does not see its log, but a set has only one shard with data.
+  if (m.table.slotless && !m.settings.arbiter) m.taken_slots.set();
   for (std::size_t slot = 0; slot < slot_count; ++slot) {
     const auto owner = m.table.owner[slot];
     if (owner != RoutingTable::unowned && owner == m.table.own_route) m.taken_slots.set(slot);
@@ -87,9 +100,12 @@ void leave_with_slots(Machine& m, bool by_user) {
                  : "failover: no majority, and swim.serve-without-majority is set: " + slots +
                        "If that one serves elsewhere, what is written here is dropped when they meet");
   const auto& old = m.view.own_shard();
-  const Founding founding{old, m.engine.report.offset,
+  const Founding founding{old,
+                          m.engine.report.offset,
                           status::unix_ms(m, std::min(m.now, m.substitute.leaseless_since)),
-                          m.view.primary_of(old) == m.view.self(), by_user};
+                          m.view.primary_of(old) == m.view.self(),
+                          by_user,
+                          m.copy.version()};
   stand_aside(m, move_node(m, contract::RemoveFromShard{{}, m.view.self()},
                            [founding](Machine& machine, const contract::Completed& done) {
                              if (done.outcome == contract::Outcome::ok) return found_shard(machine, founding);

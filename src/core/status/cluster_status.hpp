@@ -9,6 +9,7 @@
 
 #include "base/ids.hpp"
 #include "contract/types.hpp"
+#include "core/data/data_version.hpp"
 #include "core/slots/slot_ranges.hpp"
 #include "core/status/events.hpp"
 
@@ -57,6 +58,7 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   std::vector<NodeId> awaits;  // as a primary that has restarted: who may have confirmed writes
   std::uint64_t fitness = 0;   // to substitute for its shard (failover/proc_substitute.cpp); 0: it does not
   bool gives_way = false;      // its shard would, to a substitute
+  DataVersion version{};       // of its data; older releases send none
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 

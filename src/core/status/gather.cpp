@@ -106,6 +106,7 @@ Facts own_facts(const Machine& m) {
   const bool leased = m.now < lease_until;
   Facts facts;
   facts.offset = standing_offset(m);
+  facts.version = m.copy.version();
   facts.lease_ms = leased ? static_cast<std::uint64_t>((lease_until - m.now).ms()) : 0;
   facts.serves = m.primary_here && leased;
   facts.refuses_writes = m.primary_here && m.confirmations != nullptr && m.confirmations->refuses;

@@ -7,7 +7,7 @@ namespace vswim::core::status {
 
 namespace {
 
-// As a substitute is chosen: the primary, unless it has come back with nothing; else who has most.
+// The server with the newest copy. If versions do not decide, it is the primary unless that is empty, or else the highest offset.
 const Node* best_survivor(const Shard& shard, bool primary_too) {
   const auto rank = [&](const Node& node) {
     return std::tuple(node.facts->keys > 0, &node == shard.primary(), node.facts->offset);
@@ -15,7 +15,8 @@ const Node* best_survivor(const Shard& shard, bool primary_too) {
   const Node* best = nullptr;
   for (const auto& node : shard.nodes) {
     if (!node.facts || node.arbiter || (!primary_too && &node == shard.primary())) continue;
-    if (best == nullptr || rank(node) > rank(*best)) best = &node;
+    const Age age = best == nullptr ? Age::newer : compare(node.facts->version, best->facts->version);
+    if (age == Age::newer || (age != Age::older && rank(node) > rank(*best))) best = &node;
   }
   return best;
 }

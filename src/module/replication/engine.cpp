@@ -128,6 +128,7 @@ void Engine::flush_all() {
   constexpr int restart_aof = 1, later = 1;
   if (reply.failed()) api_.ResetDataset(restart_aof, later);
   emptied_ = replica_;
+  unknown_dump_ms_ = 0;
   histories_.forget_term(std::exchange(known_, {}).history);
 }
 
@@ -166,8 +167,8 @@ void Engine::fence_off(const std::string& host, std::uint16_t port) {
 }
 
 // `first`: Core has told of no other history since the server started.
-HistoryOrigin Engine::origin_of(const core::KnowHistory& known, bool first) const {
-  const ReplicationInfo info = read_replication();
+HistoryOrigin Engine::origin_of(const core::KnowHistory& known, const ReplicationInfo& info,
+                                bool first) const {
   if (info.history != known.history) return {};
   // The server keeps neither the history nor the offset of an append-only file.
   if (first && loaded_append_only_ && !info.is_replica && loaded_of_ == known.shard)
@@ -182,9 +183,12 @@ void Engine::know(const core::KnowHistory& known) {
   mark_wanted_ = true;
   mark_aof();
   if (before.history == known.history && before.shard == known.shard) return;
-  const HistoryOrigin origin = origin_of(known, before.history.empty());
-  if (histories_.add(known.history, known.shard, known.reign, origin,
-                     {unix_time_ms(), read_replication().offset}))
+  const ReplicationInfo info = read_replication();
+  // A server may be the primary of several shards in turn before it has its place. A sync or a flush ends what it has loaded.
+  if (info.is_replica) unknown_dump_ms_ = 0;
+  const FirstSeen seen{unix_time_ms(), info.offset, unknown_dump_ms_};
+  if (histories_.add(known.history, known.shard, known.reign, origin_of(known, info, before.history.empty()),
+                     seen))
     return;
   log_.warning("the histories of this shard's data could not be written beside the state file");
 }
@@ -259,9 +263,10 @@ void Engine::judge_loaded(const ReplicationInfo& info) {
   if (end > 0 && (loaded_of_ || histories_.empty())) loaded_version_ = histories_.version_at(history, end);
   // A primary without replicas writes no history into its dump, and old histories are forgotten.
   if (known || keys() == 0) return;
-  const auto dated =
-      histories_.version_of_old_dump(modified_ms(BriefSetting(api_, ctx_, "dbfilename").value()));
+  unknown_dump_ms_ = modified_ms(BriefSetting(api_, ctx_, "dbfilename").value());
+  const auto dated = histories_.version_of_old_dump(unknown_dump_ms_);
   if (!dated.known()) return;
+  unknown_dump_ms_ = 0;
   loaded_version_ = dated;
   loaded_of_ = histories_.newest();
 }

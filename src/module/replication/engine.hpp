@@ -72,7 +72,7 @@ class Engine {
   ReplicationInfo read_replication() const;  // not by INFO, which MONITOR would show each time
   void judge_loaded(const ReplicationInfo& info);
   void judge_loaded_aof();
-  HistoryOrigin origin_of(const core::KnowHistory& known, bool first) const;
+  HistoryOrigin origin_of(const core::KnowHistory& known, const ReplicationInfo& info, bool first) const;
   bool has_aof() const;
   bool has_functions() const;
   std::optional<std::uint64_t> unwritten_aof() const;
@@ -93,6 +93,8 @@ class Engine {
   core::DataVersion loaded_version_;
   bool loaded_functions_ = false, loaded_append_only_ = false;
   std::optional<ShardId> loaded_of_;
+  std::int64_t unknown_dump_ms_ =
+      0;  // the modification time of a dump from elsewhere, while the data descends from it
   std::string refusal_;
   Instant next_refusal_{};
   std::string own_end_;             // of the link to the primary

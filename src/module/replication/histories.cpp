@@ -12,7 +12,7 @@ namespace vswim::module {
 namespace {
 // Lines such as "term 7" belong to the history above them. Older releases skip them, because they name no shard.
 constexpr std::string_view term_word = "term", start_word = "start", origin_word = "origin",
-                           time_word = "seen-ms", offset_word = "seen-offset";
+                           time_word = "seen-ms", offset_word = "seen-offset", dump_word = "dump-ms";
 
 std::string line_of(std::string_view name, const std::string& value) {
   return std::string(name) + ' ' + value + '\n';
@@ -30,6 +30,7 @@ void Histories::open(const std::string& path) {
     if (name == term_word) last.term = leading_number<std::uint64_t>(value);
     if (name == time_word) last.seen.unix_ms = leading_number<std::int64_t>(value);
     if (name == offset_word) last.seen.offset = leading_number<std::uint64_t>(value);
+    if (name == dump_word) last.seen.dump_ms = leading_number<std::int64_t>(value);
     if (name == start_word) last.origin.offset = leading_number<std::uint64_t>(value);
     if (name == origin_word) last.origin.version = core::parse_version(value).value_or(core::DataVersion{});
     if (known_.size() > known_max) known_.pop_front();
@@ -82,6 +83,10 @@ core::DataVersion Histories::version_at(std::string_view history, std::uint64_t 
 }
 
 core::DataVersion Histories::version_of_old_dump(std::int64_t written_ms) const {
+  const auto began = std::ranges::find_if(known_, [&](const Known& known) {
+    return written_ms != 0 && known.seen.dump_ms == written_ms && known.term != 0 && known.shard == newest();
+  });
+  if (began != known_.end()) return {began->history, began->term, 1};
   const auto later =
       std::ranges::find_if(known_, [&](const Known& known) { return known.seen.unix_ms > written_ms; });
   if (later == known_.begin() || later == known_.end()) return {};
@@ -101,6 +106,7 @@ bool Histories::save() const {
     text += line_of(history, shard.hex()) + line_of(term_word, std::to_string(term));
     text +=
         line_of(time_word, std::to_string(seen.unix_ms)) + line_of(offset_word, std::to_string(seen.offset));
+    if (seen.dump_ms != 0) text += line_of(dump_word, std::to_string(seen.dump_ms));
     if (!origin.version.known()) continue;
     text += line_of(start_word, std::to_string(origin.offset));
     text += line_of(origin_word, core::version_text(origin.version));

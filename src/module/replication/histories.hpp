@@ -23,6 +23,8 @@ struct HistoryOrigin {
 struct FirstSeen {
   std::int64_t unix_ms = 0;  // 0 if it is unknown
   std::uint64_t offset = 0;
+  std::int64_t dump_ms =
+      0;  // the modification time of the dump with which this server began the history, or 0
 };
 
 class Histories {
@@ -37,8 +39,9 @@ class Histories {
   core::DataVersion origin_of(std::string_view history) const;
   // A promotion alone makes no data newer: until something is written to a history, its copies have the version of its origin.
   core::DataVersion version_at(std::string_view history, std::uint64_t offset) const;
-  // For a dump whose history is not known, by the Unix time at which it was written: the least that it has if this server wrote it
-  // before its newest history began. Otherwise the version is unknown, because a user may have just put the file there.
+  // For a dump whose history is not known, by the Unix time at which it was written: the least that it has if a history began with
+  // it, or if this server wrote it before its newest history began. Otherwise the version is unknown, because a user may have just
+  // put the file there.
   core::DataVersion version_of_old_dump(std::int64_t written_ms) const;
   std::optional<ShardId> shard_of(std::string_view history) const;
   std::optional<ShardId> newest() const;

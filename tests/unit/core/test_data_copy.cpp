@@ -98,6 +98,17 @@ TEST_CASE("a former primary keeps its version until a full sync replaces its cop
   server.copy.on_in_sync();
   CHECK(server.grade() == CopyGrade::replicated);
   CHECK(server.copy.previous() == DataVersion{"a", 3, 150});
+
+  SECTION(
+      "a sync that is interrupted never brings back the version of a copy that an earlier sync replaced") {
+    server.report.keys = 5;
+    server.report.version = {"a", 3, 120};
+    server.copy.on_report(server.report);
+    server.report.link_up = false;
+    server.report.sync_in_progress = true;
+    server.copy.on_report(server.report);
+    CHECK(server.copy.version() == DataVersion{"a", 3, 120});
+  }
 }
 
 TEST_CASE("the version of a file is remembered although no report saw the sync that replaced it") {

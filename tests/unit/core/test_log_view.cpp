@@ -181,3 +181,13 @@ TEST_CASE("who was fenced for its successor is known as long as that one is prim
   log.apply(names(me, 8, true));
   CHECK_FALSE(log.primaryship()->handed_over_by);  // what was in between is not known
 }
+
+TEST_CASE("the log remembers that a shard went on without data") {
+  LogView log;
+  log.apply({7, at(1), false, {{"empty", "unknown", at(1)}}});
+  CHECK(log.went_on_empty() == DataVersion{});
+  log.apply({7, at(2), false, {{"empty", "a:3:100", at(2)}}});
+  CHECK(log.went_on_empty() == DataVersion{"a", 3, 100});
+  log.apply({7, at(3), false, {{"empty", std::nullopt, at(3)}}});
+  CHECK_FALSE(log.went_on_empty());
+}

@@ -51,6 +51,10 @@ TEST_CASE("a restarted node knows whose data a dump is") {
   CHECK(histories.version_of_old_dump(1'500) == core::DataVersion{"early", 8, 70});
   CHECK_FALSE(histories.version_of_old_dump(500).known());
   CHECK_FALSE(histories.version_of_old_dump(2'500).known());
+  CHECK(histories.add("founded", first, 10, {}, {3'000, 0, 500}));
+  histories.open(path);
+  CHECK(histories.version_of_old_dump(500) == core::DataVersion{"founded", 10, 1});
+  CHECK_FALSE(histories.version_of_old_dump(501).known());
 
   std::ofstream(path) << "aa " << second.hex() << "\nbb no-shard\ntorn";
   histories.open(path);
