@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import resource
 import shutil
 import signal
 
@@ -199,6 +200,24 @@ def test_an_append_only_file_that_was_cut_short_gives_way():
         equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
 
 
+def test_an_append_only_file_that_could_not_grow_gives_way():
+    with Cluster(3) as cluster:
+        for server in cluster:
+            server.inside = ["env", "--ignore-signal=XFSZ"]  # A write beyond the size limit then fails, as on a full disk.
+        data = DataSet(2, 1, config={"appendonly": "yes"}, of=cluster.servers).start()
+        primary = data.primary()
+        write(data, "SET", "key", "old" * 1_000_000)  # The server's other files stay below this size.
+        cluster.wait_on_disk(data.servers)
+        (log,) = primary.folder.glob("appendonlydir/*.incr.aof")
+        wait_until(lambda: log.stat().st_size > 3_000_000, "the write is appended")
+        resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (log.stat().st_size,) * 2)
+        write(data, "SET", "key", "new" * 100)
+        wait_until(lambda: "MISCONF" in " ".join(primary.call("SWIM.STATUS")), "the primary refuses writes")
+        shut_down(*data.replicas())
+        restart(cluster, data)
+        equal([server.call("GET", "key")[:3] for server in data.servers], ["new", "new"], "values after the restart")
+
+
 @pytest.mark.parametrize("files", [DUMPS, APPEND_ONLY], ids=["dumps", "append_only"])
 def test_a_promotion_alone_makes_no_data_newer(files):
     with Cluster(3) as cluster:
@@ -359,6 +378,21 @@ def test_writes_that_a_failover_discards_are_reported():
     (event,) = wait_until(lambda: dropped(data.arbiters[0]), "every server hears of the loss")
     equal(event["nodes"], [f"{primary.host}:{primary.port}"], "who dropped writes")
     check(1000 < event["bytes"] < 1200 and "never received" in event["text"] and event["text"] in primary.log(), str(event))
+
+
+def test_a_replica_that_hung_through_a_restart_of_its_primary_reports_what_it_drops():
+    data = DataSet(2, 1, config=DUMPS).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    primary.call("SAVE")
+    write(data, "SET", "key", "x" * 1000)
+    replica.stop()
+    primary.kill()
+    primary.start()
+    wait_until(lambda: primary.call("SET", "other", "value"), "the primary serves its older dump", 60)
+    replica.cont()
+    (event,) = wait_until(lambda: dropped(primary), "the loss is reported", 60)
+    check(event["nodes"] == [f"{replica.host}:{replica.port}"] and event["bytes"] > 1000, str(event))
 
 
 @pytest.mark.parametrize("holder", range(3))
