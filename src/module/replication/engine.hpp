@@ -93,8 +93,8 @@ class Engine {
   core::DataVersion loaded_version_;
   bool loaded_functions_ = false, loaded_append_only_ = false;
   std::optional<ShardId> loaded_of_;
-  std::int64_t unknown_dump_ms_ =
-      0;  // the modification time of a dump from elsewhere, while the data descends from it
+  // The modification time of a dump of unknown version, for as long as the data descends from it.
+  std::int64_t unknown_dump_ms_ = 0;
   std::string refusal_;
   Instant next_refusal_{};
   std::string own_end_;             // of the link to the primary

@@ -23,8 +23,8 @@ struct HistoryOrigin {
 struct FirstSeen {
   std::int64_t unix_ms = 0;  // 0 if it is unknown
   std::uint64_t offset = 0;
-  std::int64_t dump_ms =
-      0;  // the modification time of the dump with which this server began the history, or 0
+  // The modification time of the dump with which this server began the history, or 0.
+  std::int64_t dump_ms = 0;
 };
 
 class Histories {
