@@ -131,7 +131,8 @@ def run_file(name, *, module, skip, baseport, limit_s, keep, text=None, server=S
     bins = programs(tree / "bin", server, other)
     (tree / "skip").write_text("\n".join(skip) + "\n")
     command = ["tclsh", "tests/test_helper.tcl", "--single", f"{folder}/{name}", "--clients", "1", "--durable"]
-    command += ["--baseport", str(baseport), "--portcount", "900", "--skip-leaks", "--skipfile", "skip", "--timeout", "150"]
+    command += ["--baseport", str(baseport), "--portcount", "900", "--skip-leaks", "--skipfile", "skip"]
+    command += ["--timeout", str(limit_s)]
     command += ["--other-server-path", str(bins / "valkey-server-other"), "--dont-clean", *more]
     environment = os.environ | {
         "VALKEY_BIN_DIR": str(bins),

@@ -32,19 +32,19 @@ class PubSub extends Kind {
     const channel = this.channels.get(name);
     if (!channel || !(number <= this.number)) return this.sayWrong(`${name}: ${number} was never sent`);
     if (number < channel.last) channel.late += 1; // libraries publish through any node: no order is promised
+    channel.sentBeforeFirst ??= this.number; // Earlier messages may precede SUBSCRIBE.
     channel.last = Math.max(channel.last, number);
     channel.received.set(number, (channel.received.get(number) ?? 0) + 1);
   }
 
   finish() {
-    for (const [name, { sent, received, late }] of this.channels) {
+    for (const [name, { sent, received, late, sentBeforeFirst }] of this.channels) {
       if (received.size === 0) {
         this.sayWrong(`${name}: nothing arrived of ${sent.size}`);
         continue;
       }
-      const first = Math.min(...received.keys());
       const kinds = name === "news" ? ["dying", "cut", "failover"] : ["kill", "failover", "move"];
-      const missing = [...sent.keys()].filter((number) => number > first && !received.has(number));
+      const missing = [...sent.keys()].filter((number) => number > sentBeforeFirst && !received.has(number));
       const calm = missing.filter((number) => !this.ledger.disturbed(...sent.get(number), kinds, GRACE_S));
       if (calm.length) {
         const ago = calm.map((number) => (now() - sent.get(number)[1]).toFixed(1));

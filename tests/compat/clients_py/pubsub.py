@@ -19,6 +19,7 @@ class PubSub(Kind):
         self.sent = {channel: {} for channel in ["news", *self.shard_channels]}  # number -> when it was acknowledged
         self.received = {channel: {} for channel in self.sent}
         self.late = {}
+        self.sent_before_first = {}  # The last number sent when the first message arrived. Earlier ones may precede SUBSCRIBE.
         self.finished = threading.Event()  # the listeners stay a moment longer than the publisher
         self.number, self.subscriptions = 0, {"classic": 0, "shard": 0}
 
@@ -54,6 +55,7 @@ class PubSub(Kind):
         if received is None or number > self.number:
             return self.say_wrong(f"{channel}: {number} was never sent")
         received[number] = received.get(number, 0) + 1
+        self.sent_before_first.setdefault(channel, self.number)
         if number < max(received):
             self.late[channel] = self.late.get(channel, 0) + 1  # libraries publish through any node: no order is promised
 
@@ -62,7 +64,7 @@ class PubSub(Kind):
         self.finished.set()
         for channel, sent in self.sent.items():
             received = self.received[channel]
-            first = min(received, default=None)
+            first = self.sent_before_first.get(channel)
             if first is None:
                 self.say_wrong(f"{channel}: nothing arrived of {len(sent)}")
                 continue
