@@ -46,8 +46,9 @@ void rebuild(Machine& m) {
   const bool replica = m.is_replica_role() && m.engine.report.is_replica;
   build_routing(m.table, m.view, m.log, m.settings,
                 {m.primary_here, replica, m.is_replica_role(), m.claims.yielding, m.lingering.handed,
-                 m.lingering.deleted, m.now - m.settings.lease_ttl, outside_routes(m)});
+                 m.lingering.deleted, m.now - m.settings.lease_ttl, outside_routes(m), m.takeovers.unheard});
   m.table.slotless = is_slotless(m);
+  m.table.lacks_data = m.lacks_data() && !m.engine.report.loading;
   m.table.hands_over = m.set.heir && !m.set.aborted;
   m.next_loss = m.wake_at(next_loss(m));
   forget_handed(m);
@@ -101,6 +102,7 @@ void step(Machine& m) {
   offer_handed_over(m);
   run_slot_jobs(m);
   step_named_heir(m);
+  step_failing_disk(m);
   step_hand_over(m);
   step_manual_failover(m);
   step_graceful_end(m);
@@ -226,6 +228,7 @@ void housekeeping(Machine& m) {
   check_emptied_shard(m);
   check_way_home(m);
   advise_witnesses(m);
+  warn_if_arbiter_has_data(m);
   step_formation(m);
 }
 
@@ -418,6 +421,17 @@ void Core::on_wall_clock(Duration offset) {
   constexpr auto between_readings = milliseconds(100);
   auto& known = state_->settings.wall_offset;
   if (offset - known > between_readings || known - offset > between_readings) known = offset;
+}
+
+bool Core::asks_for_status(const contract::Event& event) {
+  const auto* received = std::get_if<contract::ReceivedFromCore>(&event);
+  const auto message = received == nullptr ? std::nullopt : status::decode_status(received->bytes);
+  return message && std::holds_alternative<status::Question>(*message);
+}
+
+std::optional<contract::SendToCore> Core::answer_while_busy(Instant now, const contract::Event& event) const {
+  const auto* received = std::get_if<contract::ReceivedFromCore>(&event);
+  return received == nullptr ? std::nullopt : status::busy_answer(*state_, now, *received);
 }
 
 std::string Core::info_text(Instant now) const { return cluster_info(*state_, now); }

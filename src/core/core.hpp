@@ -39,6 +39,9 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool require_full_coverage = true;
   bool allow_reads_when_down = false;
   bool replica_no_failover = false;
+  std::uint32_t priority = 100;         // replica-priority, in a set
+  bool is_announced = true;             // replica-announced
+  std::uint64_t replicas_needed = 0;    // With fewer, the primary refuses writes.
   bool serve_without_majority = false;  // failover/proc_substitute.cpp
   std::int64_t replica_validity_factor = 10;
   bool allow_replica_migration = true;      // this node may go to another shard by itself
@@ -62,8 +65,10 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool slots = true;                  // false: clients know nothing of them (set/set.hpp)
   bool arbiter = false;               // it never takes data
   bool takes_wishes = false;          // for a planned failover, from other nodes
-  std::size_t seeds = 0;              // so many are named
-  std::uint16_t sentinel_port = 0;    // only told to the others
+  std::size_t seeds = 0;  // so many servers are named; `unknown_seeds` until their names have been looked up
+  static constexpr std::size_t unknown_seeds = SIZE_MAX;
+  std::uint16_t sentinel_port = 0, announce_sentinel_port = 0;  // only told to the others
+  std::vector<std::string> warnings;                            // about the configuration, for SWIM.STATUS
   std::string server_version;
   Duration wall_offset{};  // wall time minus the machines' time; only printed (CLUSTER NODES)
 };
@@ -176,6 +181,9 @@ class Core {
   void on_traffic(const Traffic& traffic);
   // The wall clock may be set at any time; what is printed follows it, nothing else looks at it.
   void on_wall_clock(Duration offset);
+  // While a slow script runs, Core gets no events. This answers one that asks for this node's status, and changes nothing.
+  static bool asks_for_status(const contract::Event& event);
+  std::optional<contract::SendToCore> answer_while_busy(Instant now, const contract::Event& event) const;
   // CLUSTER INFO's text, also for INFO's own section.
   std::string info_text(Instant now) const;
   // A server asks to replicate from us (PSYNC, SYNC): only the leased, settled primary may answer (I22).

@@ -105,10 +105,11 @@ struct ShardLife {
   HandOverState hand_over;      // proc_hand_over.cpp
   ManualState manual;           // proc_manual_failover.cpp
   SubstituteState substitute;   // proc_substitute.cpp
-  InSyncState in_sync;          // proc_in_sync.cpp, replica_links.cpp
-  KeptState kept;               // the same
-  ReplicaLinks links;           // replica_links.cpp
-  Heritage heritage;            // proc_engine.cpp
+  FailingDiskState failing_disk;  // proc_failing_disk.cpp
+  InSyncState in_sync;            // proc_in_sync.cpp, replica_links.cpp
+  KeptState kept;                 // the same
+  ReplicaLinks links;             // replica_links.cpp
+  Heritage heritage;              // proc_engine.cpp
   ReplicaMoveState replica_move;  // proc_replica_migration.cpp
   bool left_behind = false;       // proc_own_move.cpp: it could not follow its primary elsewhere
   Instant emptied_since = Instant::long_ago();  // proc_emptied_shard.cpp: long ago: it has slots
@@ -160,21 +161,22 @@ struct Machine : ShardLife {
   OwnMoveState own_move;                                   // proc_own_move.cpp
   OutsideState outside;                                    // outside/
   SlotSet taken_slots;              // proc_takeover.cpp: on the way into a shard of this node's own
-  Takeovers takeovers;              // proc_takeover.cpp
+  Takeovers takeovers;              // proc_takeover.cpp, proc_substitute.cpp
   std::uint64_t dropped_bytes = 0;  // discarded_writes.cpp
   bool copy_left = false;           // core.cpp: of the shard whose replica it was: RESET drops the keys
   WitnessAdvice witness_advice;     // witness_advice.cpp
 
   // ---- slots on their way ----
-  SlotJobs slot_jobs;           // slot_jobs.cpp
-  bool in_transaction = false;  // core.cpp: of a client: its next command may still take slot changes back
-  TakeState takes;              // proc_take_slot.cpp
-  GiveState gives;              // proc_give_slot.cpp
-  ClaimState claims;            // proc_claims.cpp
-  LingeringSlots lingering;     // lingering_slots.cpp
-  MovingKeysState moving;       // proc_moving_keys.cpp
-  Migrations migrations;        // migration/, commands_migrations.cpp
-  MigrationHolds holds;         // core.cpp
+  SlotJobs slot_jobs;              // slot_jobs.cpp
+  bool has_checked_files = false;  // slot_jobs.cpp: for keys of slots that have moved away
+  bool in_transaction = false;     // core.cpp: of a client: its next command may still take slot changes back
+  TakeState takes;                 // proc_take_slot.cpp
+  GiveState gives;                 // proc_give_slot.cpp
+  ClaimState claims;               // proc_claims.cpp
+  LingeringSlots lingering;        // lingering_slots.cpp
+  MovingKeysState moving;          // proc_moving_keys.cpp
+  Migrations migrations;           // migration/, commands_migrations.cpp
+  MigrationHolds holds;            // core.cpp
 
   status::State status;  // status/: events, and who asks how the cluster is
 
@@ -340,6 +342,10 @@ void doubt_primaryship(Machine& m);
 void on_hand_over_request(Machine& m, const NodeId& from, const HandOverRequest& request);
 void on_report_while_handing_over(Machine& m);
 void step_hand_over(Machine& m);
+
+// ---- proc_failing_disk.cpp ----
+bool cannot_save(const Machine& m);
+void step_failing_disk(Machine& m);
 
 // ---- proc_manual_failover.cpp ----
 Reply start_manual_failover(Machine& m, bool force, bool takeover);

@@ -13,6 +13,7 @@ namespace {
 constexpr std::size_t name_bytes_max = 255;  // a host name's limit
 constexpr std::size_t info_bytes_max = 2'048;
 constexpr std::uint64_t epoch_max = 1'000'000'000'000'000'000;
+constexpr std::uint64_t priority_max = 2'147'483'647;
 constexpr std::size_t history_bytes_max = 64;
 constexpr std::string_view node_prefix = "node:", shard_prefix = "shard:";
 
@@ -31,6 +32,8 @@ constexpr Mark marks[] = {{"flags", "nofailover", &NodeInfo::no_failover},
                           {"arbiter", "yes", &NodeInfo::arbiter},
                           {"compares", "versions", &NodeInfo::compares_versions},
                           {"functions", "yes", &NodeInfo::brings_functions},
+                          {"announced", "no", &NodeInfo::unannounced},
+                          {"saves", "no", &NodeInfo::cannot_save},
                           {"loads", "files", &NodeInfo::loads_files}};
 
 std::optional<std::uint16_t> parse_port(std::string_view text) {
@@ -65,6 +68,10 @@ bool take_field(NodeInfo& info, std::string_view name, std::string_view value) {
   if (name == "sentinel") return port(info.sentinel_port);
   if (name == "reign") info.loaded_reign = parse_number(value, epoch_max).value_or(0);
   if (name == "origin") info.origin = parse_version(value).value_or(DataVersion{});
+  if (name == "brought") info.brought = parse_version(value).value_or(DataVersion{});
+  if (name == "brought-from") info.brought_from = ShardId::parse(value).value_or(ShardId{});
+  if (name == "priority")
+    info.priority = static_cast<std::uint32_t>(parse_number(value, priority_max).value_or(default_priority));
   if (name == "brings") info.brings_keys = value == "keys";
   for (const auto& mark : marks) {
     if (name == mark.name) info.*mark.field = value == mark.value;
@@ -170,6 +177,9 @@ std::string node_info_text(const NodeInfo& info) {
   if (info.sentinel_port != 0) add("sentinel", std::to_string(info.sentinel_port));
   if (info.loaded_reign != 0) add("reign", std::to_string(info.loaded_reign));
   if (info.origin.known()) add("origin", version_text(info.origin));
+  if (info.brought.known()) add("brought", version_text(info.brought));
+  if (!info.brought_from.is_nil()) add("brought-from", info.brought_from.hex());
+  if (info.priority != default_priority) add("priority", std::to_string(info.priority));
   if (info.brings_keys) add("brings", *info.brings_keys ? "keys" : "nothing");
   for (const auto& mark : marks) {
     if (info.*mark.field) add(mark.name, mark.value);

@@ -23,6 +23,8 @@
 
 namespace vswim::core {
 
+constexpr std::uint32_t default_priority = 100;  // of replica-priority
+
 struct NodeInfo {
   std::uint16_t port = 0, tls_port = 0, bus_port = 0;
   std::string ip;  // announced; empty: as the provider reaches the node
@@ -30,11 +32,14 @@ struct NodeInfo {
   std::string client_ipv4, client_ipv6;  // what clients are told instead of ip; ports likewise
   std::uint16_t client_port = 0, client_tls_port = 0;
   bool no_failover = false;
-  std::string health = "online";  // online | loading
+  std::uint32_t priority = default_priority;  // Of equal copies, the one with the lowest number takes over.
+  std::string health = "online";              // online | loading
   bool confirms = false;       // its shard keeps writes that were confirmed to clients (failover/in_sync.hpp)
   bool tells_link = false;     // it answers a LinkQuestion (core_messages.hpp)
   bool names_keys = false;     // that MIGRATE moves, and a KeysQuestion
   bool takes_strings = false;  // as they are, beside dumps, when slots move (MovedKey)
+  bool unannounced = false;    // The Sentinel port does not list it among the replicas.
+  bool cannot_save = false;    // Its disk does not take its data, so it would refuse writes as a primary.
   bool deaf = false;           // no datagrams come to its bus port
   bool takes_wishes = false;   // it knows FailoverWish
   bool compares_versions = false;  // It understands the DataVersion in messages.
@@ -42,6 +47,8 @@ struct NodeInfo {
   bool arbiter = false;
   std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has formed
   bool brings_functions = false;      // into a set that forms
+  DataVersion brought{};              // of a set's server: the version of the files that it has loaded, and
+  ShardId brought_from{};             // whose they are, if that is known
   bool loads_files = false;           // It has just started, and is loading its dump or append-only file.
   DataVersion origin{};               // of a primary: the version that it had when it became the primary
   std::uint16_t sentinel_port = 0;

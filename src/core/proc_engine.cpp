@@ -211,9 +211,11 @@ void on_report(Machine& m, const EngineReport& report) {
   auto& e = m.engine;
   const bool lacked = m.lacks_data();
   if (!e.known || e.report.is_replica != report.is_replica) m.dirty = true;
-  if (e.report.loading != report.loading || e.report.origin != report.origin) m.unpublished = true;
+  if (e.report.loading != report.loading) m.dirty = true;
+  if (e.report.origin != report.origin || e.report.refusal != report.refusal) m.unpublished = true;
   e.report = report;
-  m.copy.on_report(report);
+  m.copy.on_report(
+      report, report.loaded_of && m.takeovers.lineage.descends_from(m.view.own_shard(), *report.loaded_of));
   e.reported_at = m.now;
   ++e.reports;
   e.known = true;

@@ -62,6 +62,11 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   info.slotless = m.table.slotless;
   info.brings_keys = brings_keys(m);
   info.brings_functions = info.brings_keys.has_value() && m.engine.report.loaded_functions;
+  if (m.table.slotless) {
+    info.brought = m.engine.report.loaded;
+    if (info.brought.known()) info.brought_from = m.engine.report.loaded_of.value_or(ShardId{});
+  }
+  info.cannot_save = cannot_save(m);
   info.loaded_reign = standing_reign(m);
   info.compares_versions = true;
   info.loads_files = is_loading_files(m);
@@ -73,6 +78,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   desired[key_text(ShardPrimaryKey{shard})] = self.hex();
   desired[key_text(ShardEpochKey{shard})] = std::to_string(m.epochs.own);
   if (auto last = status::failover_value(m)) desired[status::failover_key(shard)] = std::move(*last);
+  if (is_enabled_as_cluster(m)) desired[published_enabled_key(shard)] = "yes";
   if (const auto dealt = dealt_text(m)) desired[dealt_key(shard)] = *dealt;
   return desired;
 }

@@ -3,6 +3,7 @@
 // but the words in command_line.cpp, the sockets in runtime/close_in_children.cpp and what the machine slept in
 // runtime/clock.cpp.
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -19,7 +20,8 @@ struct Loaded {
   Api api;
   OwnSettings own;
   std::unique_ptr<Host> host;
-  String* tried_word = nullptr;  // for the one order of gives_own_words()
+  std::optional<std::vector<std::string>> arguments_to_show;  // in place of those of loadmodule
+  String* tried_word = nullptr;                               // for the one order of gives_own_words()
 };
 Loaded* loaded = nullptr;  // set once by OnLoad, lives until the process ends
 
@@ -105,6 +107,9 @@ bool follow_keys_of_others(Ctx* ctx) {
   return !others || api.SubscribeToServerEvent(ctx, event::key, on_key) == api_ok;
 }
 void on_module(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
+  // The first such event is about this module, whose arguments the server has just stored.
+  if (const auto shown = std::exchange(loaded->arguments_to_show, std::nullopt))
+    show_arguments(loaded->api, ctx, *shown);
   follow_keys_of_others(ctx);
   host().modules_changed();
 }
@@ -171,6 +176,10 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
   const Api& api = loaded->api;
   if (!may_load(ctx, error) || !parse_arguments(arguments, loaded->own, error)) return false;
   if (error = what_is_missing(loaded->api, ctx, try_filter); !error.empty()) return false;
+  const bool has_password = !loaded->own.sentinel_password.empty();
+  loaded->own.shows_sentinel_password = has_password && api.UpdateRuntimeArgs == nullptr;
+  if (has_password && api.UpdateRuntimeArgs != nullptr)
+    loaded->arguments_to_show = without_password(arguments);
   if (!register_configs(api, ctx, loaded->own, error)) return false;
   const Host::Callbacks callbacks{
       on_turn,           on_signal,      {waiting_answer, waiting_time_out, waiting_over, waiting_gone},

@@ -41,6 +41,7 @@ std::unique_ptr<Host> Host::start(const Api& api, Ctx* ctx, OwnSettings& own, co
     error = "no event or timer descriptor could be added to the server's event loop";
     return nullptr;
   }
+  host->settings_.check_configuration();
   if (!host->start_node(error)) return nullptr;
   if (host->routing().slotless) host->slots_changed();
   host->graceful_.install(callbacks.signal);
@@ -138,6 +139,7 @@ bool Host::start_node(std::string& error) {
   security_.apply_keyring();
   core_.introduce(node_->node_id(), node_->shard_id());
   orderly_end_.open(std::filesystem::path(settings.directory) / (settings.state_file + ".end"));
+  loaded_from_ = settings_.dump_path();
   const bool append_only = settings_.server().yes("appendonly");
   const auto storage = append_only ? OrderlyEnd::Storage::append_only : OrderlyEnd::Storage::dump;
   const auto saved = orderly_end_.take(storage);
@@ -170,10 +172,7 @@ void Host::turn() {
   // The server looks at its sockets while a script is slow. That one has begun under the rights of before:
   // what takes them away is shown to Core when it has ended (rule L5), and until then nobody else takes them
   // up.
-  if ((api_.GetContextFlags(ctx_) & context_flag::script) != 0) {
-    pulse(now);
-    return;
-  }
+  if ((api_.GetContextFlags(ctx_) & context_flag::script) != 0) return script_is_slow(now);
   loop_.consume();
   work(now);
 }
@@ -230,6 +229,8 @@ void Host::feed_core(Instant now) {
   if (pulse(now)) {
     core_.on_wall_clock(runtime::wall_offset_now());
     report_wanted_ = true;
+    settings_wanted_ |= settings_.set_seed_lookup(node_->seed_lookup());
+    settings_wanted_ |= settings_.read_sentinel_users();
     if (security_.policy_check_due(now)) security_.apply_peer_policy();
   }
   // Before the events: a report that one of them makes Core ask for follows the actions that come with it.

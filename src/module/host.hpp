@@ -90,6 +90,7 @@ class Host {
   void modules_changed();
   void settings_changed() {
     settings_wanted_ = true;
+    engine_.mark_aof();       // appendonly may be on again by the next beat
     access_.users_changed();  // requirepass
   }
   void saving(std::uint64_t what) { orderly_end_.on_saving(what); }
@@ -144,6 +145,7 @@ class Host {
   void shut_down_on_signal(Instant now, int signal);
   void after_beat();
   bool pulse(Instant now);
+  void script_is_slow(Instant now);
   void feed_core(Instant now);
   void report_engine(Instant now);
   void pump();
@@ -187,6 +189,7 @@ class Host {
   SlotUsage usage_;
   GracefulEnd graceful_;
   OrderlyEnd orderly_end_;
+  std::string loaded_from_;  // Settings::dump_path() at the start
   OutsideClient outside_{[this] { loop_.wake(); }};
   Loop loop_;
   runtime::Keeper keeper_;
@@ -205,7 +208,7 @@ class Host {
   std::vector<SlotImport::Answer> imported_;  // of keys written there
   bool report_wanted_ = true, settings_wanted_ = true;
   bool starting_load_ = false, warned_of_search_ = false, replica_fields_known_ = false;
-  Instant next_pulse_{}, next_beat_{};
+  Instant next_pulse_{}, next_beat_{}, next_busy_answers_{};
   core::EngineReport reported_;
   bool beat_ = false, ended_ = false;
   int listens_to_ = 0;           // kinds of notifications

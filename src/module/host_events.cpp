@@ -59,6 +59,17 @@ void Host::key_written(Ctx* ctx, String* key, bool evicted) {
   if (client && std::exchange(client->reply_awaits_write, false)) confirmations_.hold_reply(ctx);
 }
 
+// Without pulses the lease is not renewed after swim.core-stall-limit-ms.
+void Host::script_is_slow(Instant now) {
+  constexpr Duration answer_interval = milliseconds(50);
+  if (!settings_.own.slow_script_failover) pulse(now);
+  if (!node_ || now < next_busy_answers_) return;
+  next_busy_answers_ = now + answer_interval;
+  for (const auto& question : node_->take_events_if(core::Core::asks_for_status)) {
+    if (auto answer = core_.answer_while_busy(now, question)) node_->submit(std::move(*answer));
+  }
+}
+
 void Host::emptied() {
   if (!slotless_) keys_.emptied();
   confirmations_.emptied();
@@ -112,7 +123,8 @@ void Host::modules_changed() {
 
 void Host::shutting_down() {
   if (!node_) return;
-  const auto primaryship = core_.primaryship();
+  // After CONFIG SET dir or dbfilename, the next start may load other files than those that were just saved.
+  const auto primaryship = settings_.dump_path() == loaded_from_ ? core_.primaryship() : std::nullopt;
   if (const auto storage = orderly_end_.saved_to(api_, ctx_, filter_.ends_by_force); primaryship && storage)
     orderly_end_.write(*primaryship, *storage);
   node_->stop(false);

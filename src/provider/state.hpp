@@ -188,6 +188,7 @@ struct Provider::State {
   bool file_names_others = false;       // of the cluster: a restart finds them
   std::vector<NodeId> own_shard_saved;  // its members, as the file has them
   Instant gossip_saved{};
+  ShardId gossip_saved_in;  // this node's shard at that time
 
   // operations under way
   std::uint64_t next_request = 1;

@@ -84,8 +84,12 @@ void Provider::State::save_members(Instant now, bool at_once) {
 
 void Provider::State::save_hints(Instant now, bool at_once) {
   save_members(now, at_once);
-  if (gossip_dirty && (at_once || now >= gossip_saved + hint_rest(gossip_interval, global->size()))) {
+  // Gossip says how the shard that this node has moved to is related to the one that its files are from.
+  const bool has_moved = gossip_saved_in != record.membership.shard;
+  if (gossip_dirty &&
+      (at_once || has_moved || now >= gossip_saved + hint_rest(gossip_interval, global->size()))) {
     gossip_dirty = false;
+    gossip_saved_in = record.membership.shard;
     gossip_saved = now;
     append(wire::GossipHintRecord{global->snapshot()});
   }

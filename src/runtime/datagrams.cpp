@@ -3,6 +3,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <cstring>
@@ -51,6 +52,18 @@ bool is_here(Address local) {
   const bool gone = !bound && errno == EADDRNOTAVAIL;
   ::close(fd);
   return !gone;
+}
+
+// The local address from which the kernel would send to `peer`; unset if it has no route.
+Address routed_source(const Address& peer) {
+  auto kernel = to_kernel(peer);
+  const int fd = ::socket(kernel.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  if (fd < 0) return {};
+  auto* address = reinterpret_cast<sockaddr*>(&kernel.storage);
+  const bool known =
+      ::connect(fd, address, kernel.size_bytes) == 0 && ::getsockname(fd, address, &kernel.size_bytes) == 0;
+  ::close(fd);
+  return known ? from_kernel(kernel.storage) : Address{};
 }
 
 template <class Info>
@@ -207,7 +220,23 @@ Address Datagrams::local_address_for(const Address& peer) const {
     return local;
   }
   const auto known = reached_at_.find(peer);
-  return known == reached_at_.end() ? Address{} : known->second;
+  return known == reached_at_.end() ? bound_address_for(peer) : known->second;
+}
+
+// Of several bound addresses, the one that the route to the peer has, or else the first that can reach it: a loopback address
+// reaches no other machine.
+Address Datagrams::bound_address_for(const Address& peer) const {
+  std::vector<Address> bound;
+  for (const auto& socket : sockets_) {
+    if (socket->local.is_v4() != peer.is_v4()) continue;
+    if (is_any(socket->local)) return {};
+    bound.push_back({socket->local.ip, 0});
+  }
+  if (bound.empty()) return {};
+  const Address routed = is_loopback(peer) ? Address{} : routed_source(peer);
+  return std::ranges::min(bound, {}, [&](const Address& local) {
+    return std::pair(local.ip != routed.ip, is_loopback(local) != is_loopback(peer));
+  });
 }
 
 void Datagrams::send(const Address& to, std::string_view bytes) {

@@ -54,6 +54,7 @@ class Datagrams {
   void await(Socket& socket);
   void receive_waiting(Socket& socket);
   void remember(const Address& peer, const Address& local);
+  Address bound_address_for(const Address& peer) const;
   bool send_from(Socket& socket, const Address& source, const Address& to, std::string_view bytes);
 
   asio::io_context& context_;

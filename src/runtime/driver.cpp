@@ -95,15 +95,7 @@ bool Driver::open(std::string& error) {
 std::unique_ptr<StreamSender> Driver::make_sender() {
   return std::make_unique<StreamSender>(
       context_, SenderLimits{}, settings_.bus_port,
-      [this](const Address& to) {
-        const auto local = datagrams_.local_address_for(to);
-        if (local.has_ip() || settings_.bind.empty()) return local;
-        for (const auto& ip : settings_.bind) {
-          const auto bound = Address::parse(ip, 0);
-          if (bound && bound->is_v4() == to.is_v4()) return *bound;
-        }
-        return Address{};
-      },
+      [this](const Address& to) { return datagrams_.local_address_for(to); },
       [this](const Address& to) { handle([&](Instant at) { provider_->on_stream_failed(at, to); }); },
       security_.stream_seals(),
       [this](const Address& to, const std::string& reason) {
@@ -318,10 +310,10 @@ void Driver::leave_last_words() {
 void Driver::note_event(const contract::Event& event) {
   if (const auto* completed = std::get_if<contract::Completed>(&event)) owed_.completed(*completed);
   if (const auto* view = std::get_if<contract::MembershipChanged>(&event)) {
-    knows_others_ =
-        std::any_of(view->members.begin(), view->members.end(), [&](const contract::Member& member) {
-          return member.id != view->self && member.health != contract::Health::fail;
-        });
+    const auto is_heard = [](const contract::Member& member) {
+      return member.health == contract::Health::ok;
+    };
+    hears_all_ = view->members.size() > 1 && std::ranges::all_of(view->members, is_heard);
   }
 }
 
@@ -384,12 +376,13 @@ void Driver::look_for_seeds(Instant now) {
   if (!seeds_.has_seeds()) return;
   if (auto addresses = seeds_.poll()) {
     handle([&](Instant at) { provider_->set_seeds(at, std::move(*addresses)); });
+    mailbox_.publish_seed_lookup(seeds_.lookup());
     if (auto news = seeds_.news(); !news.empty()) mailbox_.post({}, {{NoteLevel::notice, std::move(news)}});
   }
   // Members remembered from before a restart may all have moved and still look alive, or suspect for ever:
   // the seeds are asked at every start, whoever is known.
-  if (now >= next_seed_try_) {
-    next_seed_try_ = now + (knows_others_ ? seed_interval_joined : seed_interval);
+  if (now >= last_seed_try_ + (hears_all_ ? seed_interval_joined : seed_interval)) {
+    last_seed_try_ = now;
     seeds_.start();
   }
 }

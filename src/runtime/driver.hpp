@@ -97,8 +97,8 @@ class Driver {
   bool timer_pending_ = false;
   Instant last_tick_{};
   Instant last_publish_{};
-  Instant next_seed_try_{};
-  bool knows_others_ = false;
+  Instant last_seed_try_ = Instant::long_ago();
+  bool hears_all_ = false;  // This node knows others, and suspects none of them.
   bool running_ = false;
   bool stops_ = false;   // in good order: then nothing stays behind, and no stand-in
   bool halted_ = false;  // the disk or Core's queue failed: nothing is driven any more

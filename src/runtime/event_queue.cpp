@@ -72,4 +72,11 @@ std::vector<Event> EventQueue::take() {
   return all;
 }
 
+std::vector<Event> EventQueue::take_if(bool (*wanted)(const Event&)) {
+  std::vector<Event> taken;
+  std::ranges::copy_if(events_, std::back_inserter(taken), wanted);
+  if (!taken.empty()) std::erase_if(events_, wanted);
+  return taken;
+}
+
 }  // namespace vswim::runtime

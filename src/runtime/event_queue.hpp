@@ -19,6 +19,7 @@ class EventQueue {
   // False: the queue holds twice its bound of events that cannot be merged; this one was kept all the same.
   [[nodiscard]] bool push(contract::Event event);
   std::vector<contract::Event> take();
+  std::vector<contract::Event> take_if(bool (*wanted)(const contract::Event&));
   bool empty() const { return events_.empty(); }
   std::size_t size() const { return events_.size(); }
 

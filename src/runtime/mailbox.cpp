@@ -84,6 +84,21 @@ std::vector<contract::Event> Mailbox::drain_events() {
   return events_.take();
 }
 
+std::vector<contract::Event> Mailbox::take_events_if(bool (*wanted)(const contract::Event&)) {
+  const std::lock_guard lock(mutex_);
+  return events_.take_if(wanted);
+}
+
+std::optional<SeedLookup> Mailbox::seed_lookup() const {
+  const std::lock_guard lock(mutex_);
+  return seed_lookup_;
+}
+
+void Mailbox::publish_seed_lookup(SeedLookup lookup) {
+  const std::lock_guard lock(mutex_);
+  seed_lookup_ = std::move(lookup);
+}
+
 std::vector<Note> Mailbox::drain_notes() {
   const std::lock_guard lock(mutex_);
   if (notes_lost_ > 0)

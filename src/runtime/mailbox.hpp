@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "contract/lease_word.hpp"
 #include "contract/types.hpp"
 #include "runtime/event_queue.hpp"
+#include "runtime/seed_lookup.hpp"
 
 namespace vswim::runtime {
 
@@ -41,7 +43,9 @@ class Mailbox {
   // itself: it never happened.
   bool submit(contract::Operation operation);
   std::vector<contract::Event> drain_events();
+  std::vector<contract::Event> take_events_if(bool (*wanted)(const contract::Event&));
   std::vector<Note> drain_notes();
+  std::optional<SeedLookup> seed_lookup() const;
   NodeId node_id() const;
   ShardId shard_id() const;
   InfoFields info() const;
@@ -54,6 +58,7 @@ class Mailbox {
   bool overtaken_by_reset(const SubmittedOperation& submitted) const;
   void publish_identity(const NodeId& node, const ShardId& shard);
   void publish_info(InfoFields info);
+  void publish_seed_lookup(SeedLookup lookup);
 
  private:
   mutable std::mutex mutex_;
@@ -70,6 +75,7 @@ class Mailbox {
   NodeId node_;
   ShardId shard_;
   InfoFields info_;
+  std::optional<SeedLookup> seed_lookup_;
 };
 
 }  // namespace vswim::runtime

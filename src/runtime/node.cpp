@@ -61,6 +61,10 @@ void Node::submit(contract::Operation operation) {
 }
 
 std::vector<contract::Event> Node::drain_events() { return state_->mailbox.drain_events(); }
+std::vector<contract::Event> Node::take_events_if(bool (*wanted)(const contract::Event&)) {
+  return state_->mailbox.take_events_if(wanted);
+}
+std::optional<SeedLookup> Node::seed_lookup() const { return state_->mailbox.seed_lookup(); }
 std::vector<Note> Node::drain_notes() { return state_->mailbox.drain_notes(); }
 
 void Node::stop(bool leave) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "contract/lease_word.hpp"
 #include "contract/types.hpp"
 #include "provider/provider.hpp"
+#include "runtime/seed_lookup.hpp"
 #include "seal/keyring.hpp"
 
 namespace vswim::sentinel {
@@ -62,7 +64,10 @@ class Node {
   void submit(contract::Operation operation);
   // Everything that waits, in order. Never blocks.
   std::vector<contract::Event> drain_events();
+  // The other events stay in the queue.
+  std::vector<contract::Event> take_events_if(bool (*wanted)(const contract::Event&));
   std::vector<Note> drain_notes();
+  std::optional<SeedLookup> seed_lookup() const;  // none: there are no seeds, or the first lookup still runs
   // Another keyring for a node that was started with one; an empty one is not taken.
   void set_keyring(seal::Keyring keyring);
   void set_loopback_only(bool only);

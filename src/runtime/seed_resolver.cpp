@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
+#include <set>
 #include <thread>
 
 #include "runtime/sockaddr.hpp"
@@ -36,16 +38,23 @@ std::string resolve_name(const std::string& name, std::uint16_t port, std::vecto
 
 SeedResolver::Found SeedResolver::resolve_all(const Seeds& seeds) {
   Found result;
-  auto& found = result.addresses;
+  auto& [servers, failures] = result.lookup;
+  std::set<Address> all, counted;
   for (const auto& [host, port] : seeds) {
+    std::vector<Address> found;
     if (const auto numeric = Address::parse(host, port)) {
       found.push_back(*numeric);
     } else if (const auto reason = resolve_name(host, port, found); !reason.empty()) {
-      result.failures.append(result.failures.empty() ? "" : ", ").append(host).append(" (" + reason + ")");
+      failures.append(failures.empty() ? "" : ", ").append(host).append(" (" + reason + ")");
+      ++servers;
     }
+    all.insert(found.begin(), found.end());
+    // A server may have an address of each IP version under one name.
+    if (std::ranges::any_of(found, &Address::is_v4)) std::erase_if(found, std::not_fn(&Address::is_v4));
+    counted.insert(found.begin(), found.end());
   }
-  std::sort(found.begin(), found.end());
-  found.erase(std::unique(found.begin(), found.end()), found.end());
+  servers += counted.size();
+  result.addresses.assign(all.begin(), all.end());
   return result;
 }
 
@@ -72,15 +81,16 @@ std::optional<std::vector<Address>> SeedResolver::poll() {
   }
   if (!ready_) return std::nullopt;
   auto found = *std::exchange(ready_, std::nullopt);
-  failures_ = std::move(found.failures);
+  lookup_ = std::move(found.lookup);
   return std::move(found.addresses);
 }
 
 std::string SeedResolver::news() {
-  if (failures_ == told_) return {};
-  told_ = failures_;
-  return failures_.empty() ? "all names in swim.seeds resolve now"
-                           : "swim.seeds: no address for " + failures_ + "; asked again and again";
+  if (lookup_.failures == told_) return {};
+  told_ = lookup_.failures;
+  return lookup_.failures.empty()
+             ? "all names in swim.seeds resolve now"
+             : "swim.seeds: no address for " + lookup_.failures + "; asked again and again";
 }
 
 }  // namespace vswim::runtime

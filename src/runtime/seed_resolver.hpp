@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/address.hpp"
+#include "runtime/seed_lookup.hpp"
 
 namespace vswim::runtime {
 
@@ -27,11 +28,12 @@ class SeedResolver {
   // What a person should know of the last run: which names failed, or that none does any more. Empty when
   // that was said before.
   std::string news();
+  const SeedLookup& lookup() const { return lookup_; }  // of the run that poll() gave last
 
  private:
   struct Found {
     std::vector<Address> addresses;
-    std::string failures;  // "name (reason), name (reason)"
+    SeedLookup lookup;
   };
   static Found resolve_all(const Seeds& seeds);
 
@@ -39,7 +41,8 @@ class SeedResolver {
   bool names_ = false;
   std::optional<Found> ready_;
   std::optional<std::future<Found>> running_;
-  std::string failures_, told_;
+  SeedLookup lookup_;
+  std::string told_;
 };
 
 }  // namespace vswim::runtime

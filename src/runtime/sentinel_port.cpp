@@ -9,10 +9,12 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
+#include <fstream>
 
 #include "core/core_messages.hpp"
 #include "runtime/close_in_children.hpp"
 #include "runtime/node.hpp"
+#include "runtime/replace_file.hpp"
 #include "runtime/sockaddr.hpp"
 #include "sentinel/session.hpp"
 #include "shard_log/quorum.hpp"
@@ -124,6 +126,8 @@ bool SentinelPort::open(std::string& error) {
       return false;
     }
     scripts_.emplace(owner_.say);
+    core::ServerAddress primary;
+    if (std::ifstream(settings.primary_file) >> primary.host >> primary.port) port_.watch.resume(primary);
   }
   if (number == 0) return true;  // the script alone
   if (number == settings.server.port || number == settings.server.tls_port) {
@@ -190,6 +194,11 @@ void SentinelPort::carry_out(Instant now) {
     line.insert(line.begin(), script_);
     if (scripts_) scripts_->run(std::move(line));
   }
+  if (output.primary && scripts_ && !port_.settings.primary_file.empty()) {
+    const auto line = output.primary->host + " " + std::to_string(output.primary->port) + "\n";
+    if (!replace_file(port_.settings.primary_file, line, Lasts::process_death))
+      owner_.say({NoteLevel::warning, port_.settings.primary_file + " could not be written"});
+  }
   if (output.wish && knowledge_.shard()) {  // later: this may be the middle of the provider's output
     const contract::SendToCore wish{*output.wish, core::encode(core::FailoverWish{*knowledge_.shard()})};
     asio::post(context_, [this, wish] { owner_.submit(wish); });
@@ -232,7 +241,7 @@ void SentinelPort::admit(asio::ip::tcp::socket socket) {
   const auto local = from_endpoint(socket.local_endpoint(no_local));
   if (no_peer || no_local || blocks) return;
   const auto& settings = port_.settings;
-  const bool denied = settings.protected_mode && settings.password.empty() && !is_loopback(peer);
+  const bool denied = settings.protected_mode && settings.is_open() && !is_loopback(peer);
   if (denied || clients_.size() >= settings.connections_max) {
     plain_stream(socket.native_handle()).send(denied ? protected_text : no_room_text);
     ++port_.connections_refused;

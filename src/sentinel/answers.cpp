@@ -77,6 +77,7 @@ Reply replicas(const Question& q) {
   const auto primary = address_of(q, *set_of(q).primary);
   Reply::Array states;
   for (const auto& one : set_of(q).replicas) {
+    if (one.unannounced) continue;
     const bool linked = one.has_data && !one.down && !q.port.watch.down(q.now);
     const char* flags = one.down ? "s_down,slave,disconnected" : "slave";
     states.push_back({with(server_state(q, one, replica_name(address_of(q, one)), flags, "slave"),
@@ -84,7 +85,7 @@ Reply replicas(const Question& q) {
                             {"master-link-status", linked ? "ok" : "err"},
                             {"master-host", primary.host},
                             {"master-port", to_string(primary.port)},
-                            {"slave-priority", one.never_primary ? "0" : "100"},
+                            {"slave-priority", std::to_string(one.never_primary ? 0 : one.priority)},
                             {"slave-repl-offset", to_string(one.offset)},
                             {"replica-announced", "1"}})});
   }

@@ -88,17 +88,15 @@ void Knowledge::find_shard() {
 Instance Knowledge::instance(const core::Settings& settings, const contract::Member& member) const {
   Instance result;
   result.id = member.id;
-  for (const auto family : {ipv4, ipv6}) {
-    const auto endpoint = core::client_endpoint_of(view_, settings, member.id, family == ipv6);
-    const bool by_name = settings.preferred_endpoint_type == "hostname" && !endpoint.hostname.empty();
-    result.at[family] = {by_name ? endpoint.hostname : endpoint.ip,
-                         endpoint.client_port(settings.tls_replication)};
-  }
+  for (const auto family : {ipv4, ipv6})
+    result.at[family] = core::sentinel_address_of(view_, settings, member.id, family == ipv6);
   result.down = member.health == contract::Health::fail;
   if (member.id != self()) result.heard_at = member.heard_at;
   if (const auto* info = view_.info(member.id)) {
     result.has_data = info->health == "online";
     result.never_primary = info->no_failover;
+    result.priority = info->priority;
+    result.unannounced = info->unannounced;
   }
   if (const auto offset = view_.offset(member.id)) result.offset = offset->offset;
   return result;
@@ -127,7 +125,7 @@ std::optional<NodeId> Knowledge::best_of(const std::vector<Instance>& replicas) 
   const auto merit = [&](const Instance& replica) {
     const auto offset = view_.offset(replica.id);
     const bool in_sync = seat_ && log_.in_sync() && log_.in_sync()->value.nodes.contains(replica.id);
-    return std::tuple(in_sync, offset && offset->may_stand, replica.offset);
+    return std::tuple(in_sync, offset && offset->may_stand, -std::int64_t{replica.priority}, replica.offset);
   };
   const Instance* best = nullptr;
   for (const auto& replica : replicas) {

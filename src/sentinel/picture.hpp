@@ -28,7 +28,8 @@ struct Instance {
   bool down = false;
   Instant heard_at{};
   bool has_data = false;  // this and the rest: of replicas
-  bool never_primary = false;
+  bool never_primary = false, unannounced = false;
+  std::uint32_t priority = core::default_priority;
   std::uint64_t offset = 0;  // known within the shard only
 };
 

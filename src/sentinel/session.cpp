@@ -5,6 +5,7 @@
 
 #include "base/glob.hpp"
 #include "core/commands/command_table.hpp"
+#include "seal/digest.hpp"
 
 namespace vswim::sentinel {
 
@@ -42,6 +43,12 @@ bool is_password(std::string_view guess, std::string_view password) {
   for (std::size_t i = 0; i < guess.size(); ++i)
     differences |= static_cast<unsigned char>(guess[i] ^ password[i % password.size()]);
   return differences == 0;
+}
+
+bool is_password_of(const User& user, std::string_view guess) {
+  const auto hash = seal::sha256_hex(guess);
+  return user.needs_no_password ||
+         std::ranges::any_of(user.password_hashes, [&](const auto& one) { return is_password(hash, one); });
 }
 
 }  // namespace
@@ -123,6 +130,11 @@ std::optional<Reply> Session::refusal(const Command* command, const Words& words
   const auto* subcommand = subcommand_of(words);
   const auto name = command->name + (subcommand == nullptr ? "" : "|" + lower_case(words[1]));
   if (!fits(subcommand == nullptr ? command->arity : subcommand->arity, words)) return wrong_arity(name);
+  if (name == "sentinel|failover" && !user_.empty()) {
+    const auto user = port_.settings.users.find(user_);
+    if (user == port_.settings.users.end() || !user->second.may_fail_over)
+      return Reply::error("NOPERM User " + user_ + " has no permissions to run the '" + name + "' command");
+  }
   if (resp3_ || subscriptions() == 0 || command->of_subscribers) return std::nullopt;
   return Reply::error(
       "ERR Can't execute '" + name +
@@ -149,11 +161,17 @@ void Session::on_role(const Question&) {
 // ---- the connection ----
 
 bool Session::log_in(std::string_view user, std::string_view password) {
-  const auto& wanted = port_.settings.password;
-  const bool right = user == "default" && (wanted.empty() || is_password(password, wanted));
-  if (!right) refuse("WRONGPASS invalid username-password pair or user is disabled.");
-  known_ = known_ || right;
-  return right;
+  const auto& settings = port_.settings;
+  const auto listed = settings.users.find(user);
+  const bool by_own_password =
+      user == "default" &&
+      (settings.password.empty() ? settings.is_open() : is_password(password, settings.password));
+  if (!by_own_password && (listed == settings.users.end() || !is_password_of(listed->second, password))) {
+    refuse("WRONGPASS invalid username-password pair or user is disabled.");
+    return false;
+  }
+  user_ = by_own_password ? "" : user;
+  return known_ = true;
 }
 
 bool Session::check_label(const std::string& what, std::string_view label) {
@@ -166,7 +184,7 @@ bool Session::check_label(const std::string& what, std::string_view label) {
 void Session::on_auth(const Question& question) {
   const auto& words = question.words;
   if (words.size() > 3) return refuse("ERR syntax error");
-  if (words.size() == 2 && port_.settings.password.empty()) {
+  if (words.size() == 2 && port_.settings.is_open()) {
     return refuse(
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your "
         "configuration is correct?");

@@ -26,7 +26,7 @@ class Session {
   };
 
   Session(Port& port, std::int64_t id, const Address& local)
-      : port_(port), id_(id), local_(local), known_(port.settings.password.empty()) {}
+      : port_(port), id_(id), local_(local), known_(port.settings.is_open()) {}
 
   void receive(std::string_view bytes) { input_ += bytes; }
   Next step(Instant now);
@@ -67,6 +67,7 @@ class Session {
   bool known_;  // it has given the password, or there is none
   bool resp3_ = false, ended_ = false;
   std::string input_, output_, name_;
+  std::string user_;  // It is empty for the port's own password.
   std::set<std::string> channels_, patterns_;
   std::uint64_t next_event_ = 0;
   Instant held_until_ = Instant::never();  // of all requests that came together

@@ -108,6 +108,7 @@ void Watch::tell_changes(Instant now) {
   if (!told_.primary || told_.primary->at != picture_.primary->at) {
     if (!picture_.in_touch || !(picture_.promoted || reached(now, primary_since_ + promotion_limit))) return;
     if (told_.primary) tell_switch();
+    tell_script();
     told_.replicas.clear();
     told_down_ = false;
   }
@@ -121,9 +122,17 @@ void Watch::tell_switch() {
   const auto &from = told_.primary->at, &to = picture_.primary->at;
   tell("+switch-master",
        [&](Family family) { return name_ + " " + spaced(from[family]) + " " + spaced(to[family]); });
-  out_.scripts.push_back({name_, picture_.primary->id == self_ ? "leader" : "observer", "start",
-                          from[ipv4].host, std::to_string(from[ipv4].port), to[ipv4].host,
-                          std::to_string(to[ipv4].port)});
+}
+
+void Watch::tell_script() {
+  const auto& to = picture_.primary->at[ipv4];
+  const auto from = std::exchange(script_knows_, to);
+  if (from == to) return;
+  out_.primary = to;
+  if (from) {
+    out_.scripts.push_back({name_, picture_.primary->id == self_ ? "leader" : "observer", "start", from->host,
+                            std::to_string(from->port), to.host, std::to_string(to.port)});
+  }
 }
 
 void Watch::tell_down(bool is_down) {

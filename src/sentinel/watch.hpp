@@ -27,8 +27,9 @@ struct Event {
 };
 
 struct Output {
-  std::optional<NodeId> wish;  // this replica is to be sent a FailoverWish
-  std::vector<Words> scripts;  // the arguments of each run
+  std::optional<NodeId> wish;                  // this replica is to be sent a FailoverWish
+  std::vector<Words> scripts;                  // the arguments of each run
+  std::optional<core::ServerAddress> primary;  // It is to be remembered, for resume().
   std::vector<Note> notes;
 };
 
@@ -36,6 +37,8 @@ class Watch {
  public:
   explicit Watch(std::string name) : name_(std::move(name)) {}
 
+  // This was the primary before the server restarted. If it is another one now, the script runs.
+  void resume(core::ServerAddress primary) { script_knows_ = std::move(primary); }
   void step(Instant now, const NodeId& self, Picture picture);
   void on_timer(Instant now);
   Instant next_deadline() const { return deadline_; }
@@ -62,6 +65,7 @@ class Watch {
   void follow_wish(Instant now);
   void tell_changes(Instant now);
   void tell_switch();
+  void tell_script();
   void tell_others(const std::string& kind, const std::vector<Instance>& before,
                    const std::vector<Instance>& present);
   void tell_down(bool is_down);
@@ -73,6 +77,7 @@ class Watch {
   Picture picture_;
   Picture told_;  // to subscribers
   bool told_down_ = false;
+  std::optional<core::ServerAddress> script_knows_;  // as the primary
   Instant primary_since_{};
   Instant in_touch_at_ = Instant::long_ago();
   Instant lost_since_ = Instant::never();      // the primary, or the majority

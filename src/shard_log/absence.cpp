@@ -16,19 +16,15 @@ bool ShardLog::State::heard_lately(Instant now, const NodeId& node) const {
 }
 
 // Its Core said that it should lead.
-bool ShardLog::State::is_primary() const { return seat.has_core && rank_advised && rank == 0; }
+bool ShardLog::State::is_primary() const {
+  return (seat.has_core && rank_advised && rank == 0 && !lease_released) || !VSWIM_RULE(alone);
+}
 
-// May the primary go on without any of these, as the only vote? Nobody can take its place then before they
-// are back, so they are dead to all, not to this node alone, and not since a moment ago. Anybody else who is
-// left may lack what one of them has. A learner has no vote to lose.
-bool ShardLog::State::decides_alone(Instant now, const std::vector<NodeId>& without) const {
-  return (is_primary() || !VSWIM_RULE(alone)) && std::ranges::all_of(without, [&](const NodeId& node) {
-           const auto* voter = find_voter(configuration, node);
-           if (voter == nullptr || voter->role == Role::learner) return true;
-           const auto dead = dead_since.find(node);
-           return dead != dead_since.end() && now - dead->second >= settings.lease_ttl * refutation_ttls &&
-                  !alive_to_others.contains(node) && !heard_lately(now, node);
-         });
+// It is dead to all, not to this node alone, and has had the time to refute that.
+bool ShardLog::State::is_long_dead(Instant now, const NodeId& node) const {
+  const auto dead = dead_since.find(node);
+  return dead != dead_since.end() && now - dead->second >= settings.lease_ttl * refutation_ttls &&
+         !alive_to_others.contains(node) && !heard_lately(now, node);
 }
 
 // It ends, is dead, or does not answer although it is alive: its disk, its memory (I14) or its link is gone.
@@ -42,32 +38,38 @@ bool ShardLog::State::witness_is_bad(Instant now, const Voter& witness) const {
   return now - std::max(peer->second.heard, office->since) >= patience + replace_jitter;
 }
 
-// Who is dead gives its vote to those who are there: a shard of three that lost one survives the loss of
-// another, and a replica that came to take a dead one's place counts. Who shuts down is as good as dead, and
-// waits for it (ShardLog::release). Nobody gets a vote back unheard. It ends as soon as the member is back.
-std::vector<NodeId> ShardLog::State::absent(Instant now, const std::vector<Voter>& data) const {
-  const auto learns = [&](const NodeId& node) {
-    const auto* named = find_voter(configuration, node);
-    return named != nullptr && named->role == Role::learner;
-  };
-  std::vector<NodeId> nodes;
-  for (const auto& voter : data) {
-    const bool silent =
-        (dead_since.contains(voter.node) || learns(voter.node)) && !heard_lately(now, voter.node);
-    if (voter.node != seat.node && (silent || stopped.contains(voter.node))) nodes.push_back(voter.node);
+// `wanted`: the witness of a shard with two members that vote. It may have only offered its seat so far.
+WitnessState ShardLog::State::witness_state(Instant now, const std::optional<Voter>& wanted) const {
+  if (wanted && find_voter(configuration, wanted->node, wanted->uuid) == nullptr) return WitnessState::up;
+  auto best = WitnessState::none;
+  for (const auto& voter : configuration.voters) {
+    if (voter.role != Role::witness) continue;
+    if (!witness_is_bad(now, voter) && !is_to_leave(voter.node)) return WitnessState::up;
+    if (voter == wanted) best = stopped.contains(voter.node) ? WitnessState::stopping : WitnessState::down;
   }
-  const auto too_few = [&] { return data.size() < nodes.size() + 2; };
-  if (too_few() && decides_alone(now, nodes)) return nodes;
-  const auto votes = [&](const NodeId& node) { return !learns(node); };
-  // The dead keep their votes together; of those who stop the last, as many as it takes.
-  if (too_few())
-    std::erase_if(nodes, [&](const NodeId& node) { return votes(node) && !stopped.contains(node); });
-  while (too_few()) {
-    const auto last = std::find_if(nodes.rbegin(), nodes.rend(), votes);
-    if (last == nodes.rend()) break;
-    nodes.erase(std::next(last).base());
+  return best;
+}
+
+// A member that is dead gives its vote to those that are there: a shard of three that lost one survives the loss of another, and a
+// replica that came to take a dead one's place counts. A member that shuts down waits for that (ShardLog::release). A learner stays
+// absent until it is heard.
+std::vector<NodeId> ShardLog::State::absent(Instant now, const std::vector<Voter>& data,
+                                            WitnessState witness) const {
+  Attendance attendance{0, {}, witness, is_primary()};
+  for (const auto& member : data) {
+    const auto* named = find_voter(configuration, member.node);
+    const bool learns = named != nullptr && named->role == Role::learner;
+    const bool silent = (dead_since.contains(member.node) || learns) && !heard_lately(now, member.node);
+    const bool stops = stopped.contains(member.node);
+    if (member.node == seat.node || (!silent && !stops)) {
+      ++attendance.present;
+      continue;
+    }
+    auto why = stops ? Absence::stopping : Absence::silent;
+    if (is_long_dead(now, member.node)) why = Absence::dead;
+    attendance.absentees.push_back({member.node, why, named != nullptr && !learns});
   }
-  return nodes;
+  return without_vote(attendance);
 }
 
 bool ShardLog::answers(const NodeId& node, Instant now) const {

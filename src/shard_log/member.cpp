@@ -201,13 +201,17 @@ void ShardLog::State::poke(Instant now) {
   if (other.node != seat.node) out.send(other.node, PreVote{configuration.epoch, {0, seat.node, 0}});
 }
 
-// With fewer members than three nobody else could have this vote; a witness's another witness may have.
+// Another witness may get the vote of a witness. One of two members keeps its vote only beside a witness that is up.
 bool ShardLog::State::vote_can_go(Instant now) const {
   if (!is_voter() || now - heard_at > settings.lease_ttl) return false;
   if (is_witness()) return true;
   const auto& voters = configuration.voters;
-  return std::count_if(voters.begin(), voters.end(), [](const Voter& v) { return v.role != Role::witness; }) >
-         2;
+  const auto is_witness_up = [&](const Voter& voter) {
+    return voter.role == Role::witness && !dead_since.contains(voter.node);
+  };
+  const auto members =
+      std::ranges::count_if(voters, [](const Voter& voter) { return voter.role != Role::witness; });
+  return members > 2 || (members == 2 && std::ranges::none_of(voters, is_witness_up));
 }
 
 void ShardLog::State::end_leaving() {

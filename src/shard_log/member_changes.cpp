@@ -226,16 +226,16 @@ void ShardLog::State::tick_changes(Instant now) {
     if (may_lead(office->preferred)) return;
     break;
   }
-  auto gone = absent(now, data);
+  auto gone = absent(now, data, WitnessState::up);
   choose(now, data, gone);
   if (is_whole(now, data, gone) && !chosen_have_offered(now)) return;
   auto voting = chosen_members();
   const auto there = voting.empty() ? data.size() - gone.size() : voting.size();
   auto witness = wanted_witness(now, data, there);
   if (witness.waiting && !witness.voter) return;
-  // Without a third vote one of two would decide alone.
-  if (wants_witness(data.size() - gone.size()) && !witness.voter && !decides_alone(now, gone)) gone.clear();
-  if (wants_witness(there) && !witness.voter) voting.clear();
+  // Only now is it known whether the shard can have a witness.
+  const auto hoped = std::exchange(gone, absent(now, data, witness_state(now, witness.voter)));
+  if (gone != hoped || (wants_witness(there) && !witness.voter)) voting.clear();
   PlanInput input{std::move(data), seat.node, office->preferred, {}, {},
                   std::move(gone), {},        std::move(voting)};
   if (witness.voter) input.witnesses.push_back(*witness.voter);

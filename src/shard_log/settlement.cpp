@@ -153,7 +153,7 @@ void ShardLog::State::follow_primary(Instant now) {
   auto* office = leading();
   if (office == nullptr || !office->active || office->transfer || office->install || now < office->follow_at)
     return;
-  if (seat.has_core && (!rank_advised || rank == 0)) return;
+  if (seat.has_core && !lease_released && (!rank_advised || rank == 0)) return;
   for (const auto& [node, line] : office->table.all()) {
     const auto* voter = find_voter(configuration, node);
     if (node == seat.node || voter == nullptr || line.rank != 0 || line.until <= now) continue;
@@ -202,7 +202,12 @@ void ShardLog::State::tick_transfer(Instant now) {
   } else {
     return;
   }
-  if (transfer.release) out.event(Released{*transfer.release});
+  if (!transfer.release) return;
+  if (ready && node_ends) {
+    leaving = Leaving{*transfer.release, now + fraction(2)};
+  } else {
+    out.event(Released{*transfer.release});
+  }
 }
 
 void ShardLog::State::give_up_ballot(Instant now, const std::optional<NodeId>& to) {

@@ -35,7 +35,10 @@ void ShardLog::State::after_input(Instant now) {
   }
   flush(now);
   compact_if_long();
-  if (leaving && (now >= leaving->limit || !vote_can_go(now))) end_leaving();
+  if (leaving && (now >= leaving->limit || (leader && leading() == nullptr && !vote_can_go(now)))) {
+    request_lease(now);  // A former leader has yet to tell its successor that it stops.
+    end_leaving();
+  }
 }
 
 void ShardLog::State::tick(Instant now) {
@@ -137,6 +140,15 @@ void ShardLog::release(Instant now, Ticket ticket, bool node_ends) {
     state.settle(now);
     if (const auto to = state.successor(now)) {
       office->transfer = Transfer{*to, now + state.fraction(2), ticket};
+      return state.after_input(now);
+    }
+    // A learner may have been named primary. It needs this node's vote in order to get one of its own.
+    const auto may_follow = [&](const Voter& voter) {
+      return voter.role == Role::learner && state.heard_lately(now, voter.node);
+    };
+    if (node_ends && std::ranges::any_of(state.configuration.voters, may_follow)) {
+      office->follow_at = now;
+      state.leaving = Leaving{ticket, now + state.settings.lease_ttl};
       return state.after_input(now);
     }
   } else {

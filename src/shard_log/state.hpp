@@ -14,7 +14,7 @@
 //   member_changes.cpp  requests to add and remove members, and the change of voters that follows
 //   placement.cpp       which members and witnesses should vote
 //   witnesses.cpp       who is asked for a seat, and which witnesses the shard gets
-//   absence.cpp         who is there, and whose vote goes to others
+//   absence.cpp         who is there, and whose vote goes to others (attendance.hpp)
 //   death.cpp           what the end of a process proves (L11)
 //   stand_in.cpp        the vote of a node whose process has ended, at both ends (L12)
 #pragma once
@@ -30,6 +30,7 @@
 #include "base/assert.hpp"
 #include "base/mutation.hpp"
 #include "base/overloaded.hpp"
+#include "shard_log/attendance.hpp"
 #include "shard_log/lease.hpp"
 #include "shard_log/log.hpp"
 #include "shard_log/outbox.hpp"
@@ -478,9 +479,10 @@ struct ShardLog::State {
   // ---- absence.cpp
   bool heard_lately(Instant now, const NodeId& node) const;
   bool is_primary() const;
-  bool decides_alone(Instant now, const std::vector<NodeId>& without) const;
+  bool is_long_dead(Instant now, const NodeId& node) const;
   bool witness_is_bad(Instant now, const Voter& witness) const;
-  std::vector<NodeId> absent(Instant now, const std::vector<Voter>& data) const;
+  WitnessState witness_state(Instant now, const std::optional<Voter>& wanted) const;
+  std::vector<NodeId> absent(Instant now, const std::vector<Voter>& data, WitnessState witness) const;
 };
 
 }  // namespace vswim::shard_log

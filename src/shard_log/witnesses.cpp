@@ -139,7 +139,8 @@ ShardLog::State::WitnessChoice ShardLog::State::wanted_witness(Instant now, cons
     leave_alone(now, node);
   }
   if (fine) forget_candidates(present->node);
-  if (present && (is_to_leave(present->node) || decides_alone(now, {present->node}))) present.reset();
+  const bool is_gone = present && (stopped.contains(present->node) || is_long_dead(now, present->node));
+  if (present && (is_to_leave(present->node) || (is_gone && is_primary()))) present.reset();
   if (!present && !told_no_witness && wants_witness(data.size())) {
     told_no_witness = true;
     out.note(NoteLevel::warning, "no witness for a shard of two: no automatic failover");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "sim/availability.hpp"
 #include "sim/formation.hpp"
 #include "sim/nemesis.hpp"
 #include "sim/operator.hpp"
@@ -99,6 +100,7 @@ class Run {
                         [&](Duration duration) { return pass(cluster, duration); });
       if (calm) recovery.check();
       check_final(cluster);
+      if (cluster.oracle().violations.empty()) check_availability(cluster, formed, Rng(rng_.next()));
     } else {
       cluster.oracle().violations.add("liveness", "all", cluster.now(), "formation: " + formed.stage);
     }

@@ -2,15 +2,17 @@
 """The lifecycle fuzzer: an operator stops, kills, restarts and rearranges real servers while clients write.
 
 A seed draws a script (lifecycle_script.py) and a server version. lifecycle_oracle.py says which losses of data are findings.
-Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, and a slot that stays
-unserved although every server is back with its disk. The timing of real servers never repeats, so a script may not fail
-every time.
+Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, an outage after
+SWIM.STATUS has said that any server may fail, and a slot that stays unserved although every server is back with its disk. If a
+disk was lost, the commands that SWIM.STATUS prints have to end the outage. The timing of real servers never repeats, so a script
+may not fail every time.
 """
 import argparse
 import contextlib
 import itertools
 import pathlib
 import random
+import re
 import shutil
 import sys
 import tempfile
@@ -23,12 +25,19 @@ from judge_clients import Crowd, Subject, Worker
 from lifecycle_copies import Copies
 from lifecycle_operator import Operator, attempt, is_primary
 from lifecycle_oracle import judge_jobs
-from lifecycle_script import draw, parse, shrink
+from lifecycle_script import IF_OK, draw, parse, shrink
 from resp import RespError
 from tiers import PRESENT
 
 SLOTS = (1000, 7000, 10000, 15000)
 RECOVERY_LIMIT_S = 40
+OK_LIMIT_S = 6
+REMEDY_LIMIT_S, REMEDIES_MAX = 10, 4
+
+
+def happens(condition, limit_s):
+    with contextlib.suppress(AssertionError):
+        return wait_until(condition, "it happens", limit_s, every_s=0.1)
 
 
 class Jobs(Subject):
@@ -68,8 +77,7 @@ class Clients:
 
     def all_see(self, condition, limit_s):
         since = now()
-        with contextlib.suppress(AssertionError):
-            return wait_until(lambda: all(any(map(condition, s.looks_since(since))) for s in self.subjects), "looks", limit_s)
+        return happens(lambda: all(any(map(condition, s.looks_since(since))) for s in self.subjects), limit_s)
 
     def drain(self):
         for subject in self.subjects:
@@ -129,7 +137,24 @@ class Run:
                 return
             time.sleep(min(0.2, max(end - now(), 0)))
 
+    def status(self):
+        return "\n".join(next(filter(None, (attempt(server, "SWIM.STATUS") for server in self.operator.running())), []))
+
+    def all_are_served(self):
+        primaries = [server for server in self.operator.running() if is_primary(server)]
+        return all(any(serves(server, key) for server in primaries) for key in self.keys)
+
+    def perform_if_ok(self, name, *arguments):
+        if not happens(lambda: self.status().startswith("OK"), OK_LIMIT_S):
+            return
+        self.perform(name, *arguments)
+        self.watch(2)  # The leases of before have ended.
+        if not self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S):
+            self.findings.append(Finding("not_ok", f"the status was OK, but {name} has caused an outage:\n{self.status()}", []))
+
     def perform(self, name, *arguments):
+        if name.endswith(IF_OK):
+            return self.perform_if_ok(name.removesuffix(IF_OK), *arguments)
         began = now()
         chosen = self.watch(float(*arguments)) if name == "wait" else self.operator.perform(name, *arguments)
         self.events.append((began, " ".join([name, *arguments, f"({chosen})" if chosen else ""])))
@@ -150,8 +175,18 @@ class Run:
             for crowd in self.clients.crowds:
                 crowd.stop()
         if not served and not self.operator.lost_a_disk:
-            status = "\n".join(attempt(self.operator.servers[-1], "SWIM.STATUS") or [])
-            self.findings.append(Finding("outage", f"a slot is not served after {RECOVERY_LIMIT_S} s:\n{status}", []))
+            self.findings.append(Finding("outage", f"a slot is not served after {RECOVERY_LIMIT_S} s:\n{self.status()}", []))
+        elif not served and not any(self.follow_advice() for _ in range(REMEDIES_MAX)):
+            self.findings.append(Finding("no_remedy", f"the printed remedies have not ended the outage:\n{self.status()}", []))
+
+    def follow_advice(self):
+        """The clients have stopped, so the oracle does not see what such a command discards."""
+        status = self.status()
+        for server in self.operator.running():
+            if command := re.search(rf"valkey-cli -h {server.host} -p {server.port} ([A-Z][A-Z.0-9 ]*)", status):
+                self.events.append((now(), f"{command[1]} ({server}): {attempt(server, *command[1].split())}"))
+                break
+        return happens(self.all_are_served, REMEDY_LIMIT_S)
 
     def judge(self):
         confirmed = self.script.deployment.confirmed == "yes"

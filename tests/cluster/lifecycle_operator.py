@@ -1,7 +1,6 @@
 """The actions of a lifecycle script, on real servers. None waits for a healthy cluster, and one without a target does nothing."""
 import contextlib
 import os
-import pathlib
 import shutil
 import signal
 import time
@@ -33,7 +32,7 @@ def is_primary(server):
     return (attempt(server, "ROLE") or [None])[0] == "master"
 
 
-def kill_children(server):
+def kill_group(server):
     """Its saves and rewrites end with it, as they do in a container."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(server.pid, signal.SIGKILL)
@@ -103,13 +102,14 @@ class Operator:
 
     def by_sigkill(self, servers):
         for server in servers:
-            kill_children(server)
+            kill_group(server)
         self.ended(servers)
 
     def with_machine(self, servers):
         for server in servers:
             server.kill_keeper()
-            server.stop()
+            if server.alive():
+                server.stop()
         self.by_sigkill(servers)
 
     def with_disk(self, servers):
@@ -119,6 +119,10 @@ class Operator:
             for path in set(server.folder.iterdir()) - {server.log_path}:
                 delete(path)
             self.copies.note_wiped(server)
+
+    def by_sigterm_with_disk(self, servers):
+        self.by_sigterm(servers)
+        self.with_disk(servers)
 
     def with_data_files(self, servers):
         self.with_machine(servers)
@@ -151,6 +155,10 @@ class Operator:
 
     def wipe(self, server):
         self.take_down([server], self.with_disk, starting=[server])
+
+    def replace(self, server):
+        """As in a rollout of pods without volumes."""
+        self.take_down([server], self.by_sigterm_with_disk, starting=[server])
 
     def erase(self, server):
         """It keeps its state file."""
@@ -208,10 +216,19 @@ class Operator:
         attempt(server, "CLIENT", "KILL", "TYPE", "MASTER")
 
     def fail_save(self, server):
-        with contextlib.suppress(OSError):
-            for child in pathlib.Path(f"/proc/{server.pid}/task/{server.pid}/children").read_text().split():
-                if not pathlib.Path(f"/proc/{child}/comm").read_text().startswith("swim"):
-                    os.kill(int(child), signal.SIGKILL)
+        server.kill_children()
+
+    def toggle_aof(self, server):
+        """It appends nothing until its new file is ready."""
+        if server.settings()["appendonly"] == "yes":
+            with contextlib.suppress(OSError):
+                server.connect().pipeline([["CONFIG", "SET", "appendonly", value] for value in ("no", "yes")])
+
+    def short_backlog(self, server):
+        attempt(server, "CONFIG", "SET", "repl-backlog-ttl", 1)
+
+    def prefer(self, server):
+        attempt(server, "CONFIG", "SET", "replica-priority", 1)
 
     def disconnect(self, server):
         attempt(server, "CLIENT", "KILL", "TYPE", "REPLICA" if is_primary(server) else "MASTER")

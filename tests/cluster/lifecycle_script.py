@@ -22,8 +22,10 @@ TARGETS = ("primary", "replica", "any")
 WITH_TARGET = {
     "stop": 5, "kill": 4, "lose": 3, "restart": 3, "wipe": 1, "truncate": 1, "readdress": 1, "remove": 0.5, "forget": 0.5,
     "failover": 4, "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
-    "erase": 1, "break_link": 1, "slow_loads": 1,
+    "erase": 1, "break_link": 1, "slow_loads": 1, "toggle_aof": 1, "short_backlog": 0.5, "prefer": 0.5, "replace": 1,
+    "stop_if_ok": 1, "lose_if_ok": 1, "replace_if_ok": 2,
 }  # fmt: skip
+IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must not cause an outage.
 WITH_NUMBER = {"start": 6, "migrate": 3}
 PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2}
 

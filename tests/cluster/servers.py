@@ -165,6 +165,13 @@ class Server:
             if keeper := self.keeper():
                 os.kill(keeper, signal.SIGKILL)
 
+    def kill_children(self):
+        """Its saves and rewrites fail."""
+        with contextlib.suppress(OSError):
+            for child in pathlib.Path(f"/proc/{self.pid}/task/{self.pid}/children").read_text().split():
+                if not pathlib.Path(f"/proc/{child}/comm").read_text().startswith("swim"):
+                    os.kill(int(child), signal.SIGKILL)
+
     def lose(self):
         """As with its machine."""
         self.kill_keeper()

@@ -20,7 +20,7 @@ LINKS = {
     "wire": ["base", "swim", "gossip", "shard_log", "contract"],
     "provider": ["wire", "swim", "gossip", "shard_log", "contract"],
     "core": ["base", "contract"],
-    "sentinel": ["core"],
+    "sentinel": ["core", "seal"],
     "runtime": ["provider", "core", "sentinel", "seal"],
     "module": ["runtime", "core"],
     "sim": ["provider", "core", "seal"],

@@ -74,13 +74,14 @@ void add_unwell(const Machine& m, const ToldHealth& told, const Number& number) 
 std::string automatic_failover(const Machine& m, const std::string& log) {
   const auto& shard = m.view.own_shard();
   if (slots_of(m, shard).none()) return "no: the shard has no slots";
+  const bool feeds_nobody = m.primary_here && m.engine.report.replicas == 0;
   std::vector<status::Heir> replicas;
   for (const auto& id : m.view.members_of(shard)) {
     if (id == m.view.primary_of(shard)) continue;
     const auto* info = m.view.info(id);
     const auto offset = m.view.offset(id);
-    replicas.push_back(
-        {!m.view.is_alive(id), false, info != nullptr && info->no_failover, offset && offset->may_stand});
+    const bool recent = offset && offset->may_stand && !feeds_nobody;
+    replicas.push_back({!m.view.is_alive(id), false, info != nullptr && info->no_failover, recent});
   }
   const auto cause = status::why_no_heir(std::move(replicas));
   if (cause == status::Cause::none) return log;

@@ -16,7 +16,7 @@ void DataCopy::enter(State next) {
   VSWIM_ASSERT(!is_intact() || owner_ == shard_, "an intact copy belongs to the server's shard");
 }
 
-void DataCopy::on_report(const EngineReport& report) {
+void DataCopy::on_report(const EngineReport& report, bool of_ancestor) {
   const auto remember = [this] {
     const DataVersion own = version();
     if (is_primary() || !own.known()) return;
@@ -26,6 +26,7 @@ void DataCopy::on_report(const EngineReport& report) {
   // A full sync may have begun, or even ended, since the last report.
   if (!report.link_up || !is_current()) remember();
   has_keys_ = report.keys > 0;
+  of_ancestor_ = of_ancestor;
   loaded_ = report.loaded;
   live_ = report.version;
   if (is_as_loaded()) owner_ = report.loaded_of;
@@ -79,6 +80,8 @@ bool DataCopy::belongs_to_shard() const {
 }
 
 CopyGrade DataCopy::grade() const {
+  // It may be a backup from before the takeover, which is better than nothing.
+  if (is_as_loaded() && of_ancestor_ && has_keys_) return CopyGrade::unverified;
   if (!belongs_to_shard()) return CopyGrade::none;
   if (is_intact()) return state_ == State::deposed ? CopyGrade::contested : CopyGrade::replicated;
   const DataVersion own = version();

@@ -23,7 +23,8 @@ enum class CopyGrade : std::uint8_t {
 
 class DataCopy {
  public:
-  void on_report(const EngineReport& report);
+  // `of_ancestor`: the files that it has loaded are those of a shard that its own has replaced by a takeover.
+  void on_report(const EngineReport& report, bool of_ancestor = false);
   void on_shard(const ShardId& shard);  // The server is a member of this shard from now on.
   void on_serving();
   void on_in_sync();
@@ -66,7 +67,7 @@ class DataCopy {
   std::optional<ShardId> owner_;  // The shard whose data it is, as far as that is known.
   DataVersion loaded_, live_, previous_;
   DataVersion before_sync_;  // what the server has if the sync that may be running has not removed it
-  bool has_keys_ = false;
+  bool has_keys_ = false, of_ancestor_ = false;
   Instant informed_until_ = Instant::long_ago();
   std::optional<Instant> primary_named_at_;
 };

@@ -1,6 +1,7 @@
 #include "core/data/discarded_writes.hpp"
 
 #include "core/machine.hpp"
+#include "core/slots/slot_batch.hpp"
 
 namespace vswim::core {
 
@@ -12,6 +13,16 @@ constexpr std::uint64_t shortest_write_bytes = 18;
 void report_in_own_shard(Machine& m, const status::Event& event) {
   log_discard(m, event);
   publish_discard(m, m.view.own_shard(), event);
+}
+
+void report_keys(Machine& m, const SlotSet& slots, std::uint64_t keys, const ShardId& winner,
+                 const char* cause) {
+  if (keys == 0) return;
+  auto event = discard_event(m, winner);
+  event.keys = keys;
+  event.slots = slots_text(slots, status::slot_ranges_max);
+  event.cause = cause;
+  report_in_own_shard(m, event);
 }
 
 }  // namespace
@@ -61,12 +72,16 @@ void check_diverged_writes(Machine& m) {
 }
 
 void report_lost_keys(Machine& m, const SlotSet& slots, std::uint64_t keys, const ShardId& winner) {
-  if (keys == 0) return;
-  auto event = discard_event(m, winner);
-  event.keys = keys;
-  event.slots = slots_text(slots, status::slot_ranges_max);
-  event.cause = "the other shard has the higher claim";
-  report_in_own_shard(m, event);
+  report_keys(m, slots, keys, winner, "the other shard has the higher claim");
+}
+
+void report_reloaded_keys(Machine& m, const SlotSet& slots) {
+  const auto listed = slot_list(slots);
+  if (listed.empty()) return;
+  std::uint64_t keys = 0;
+  for (const Slot slot : listed) keys += m.counts.keys[slot];
+  report_keys(m, slots, keys, m.owner_of(listed.front()).value_or(m.view.own_shard()),
+              "they were loaded from a file that is older than the move of these slots");
 }
 
 }  // namespace vswim::core

@@ -20,5 +20,7 @@ void publish_discard(Machine& m, const ShardId& shard, const status::Event& even
 // A replica that has got in sync reports the writes that it had before and that its primary never received.
 void check_diverged_writes(Machine& m);
 void report_lost_keys(Machine& m, const SlotSet& slots, std::uint64_t keys, const ShardId& winner);
+// A primary has loaded keys of slots that moved away after its file was written. The other shard's file may be as old.
+void report_reloaded_keys(Machine& m, const SlotSet& slots);
 
 }  // namespace vswim::core

@@ -9,7 +9,9 @@ bool stands_before(const Candidate& a, const Candidate& b) {
   if (supersedes(b.version, a.version)) return false;
   if (a.synced != b.synced) return a.synced;
   if (a.reign != 0 && b.reign != 0 && a.reign != b.reign) return a.reign > b.reign;
-  return a.offset != b.offset ? a.offset > b.offset : a.node < b.node;
+  if (a.offset != b.offset) return a.offset > b.offset;
+  if (a.priority != 0 && b.priority != 0 && a.priority != b.priority) return a.priority < b.priority;
+  return a.node < b.node;
 }
 
 std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& others) {

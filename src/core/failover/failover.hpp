@@ -21,11 +21,12 @@ struct Candidate {
   // Of an append-only file that it loaded, else 0. Offsets may have begun anew between two reigns.
   std::uint64_t reign = 0;
   DataVersion version{};
+  std::uint32_t priority = 0;  // 0: its release does not know priorities
   friend bool operator==(const Candidate&, const Candidate&) = default;
 };
 
 // A copy that supersedes the other comes first. Otherwise: in sync before others, then the later reign where both tell one, then
-// more replicated data, then the lower id. The order is the same on every node that sees the same answers.
+// more replicated data, then the lower priority number, then the lower id. The order is the same on every node that sees the same answers.
 bool stands_before(const Candidate& a, const Candidate& b);
 // How many of the others stand before `self`; 0: the best.
 std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& others);

@@ -88,13 +88,23 @@ struct SubstituteState {
   bool served_while_split = false;
   int round = 0;             // of questions to the other members
   bool is_needless = false;  // one of them has a lease, or would do it better
+  bool is_heard = false;     // Some node has answered in these rounds.
   std::optional<ShardId> asked_kin, gives_way_to;
   Instant gives_way_until = Instant::long_ago();
   Instant next_round{}, next_ask_of_kin{}, next_withdrawal{};
 };
 
+struct FailingDiskState {
+  Instant next_wish = Instant::never();  // never: this node is not a primary that cannot save
+  bool noted = false;
+};
+
 struct Takeovers {
   Lineage lineage;
+  // The shards that have not answered since this node became a substitute. A node that hears nobody is slow to call others failed.
+  std::set<ShardId> unheard;
+  Instant next_roll_call{};
+  bool stays_cluster = false;  // The new shard's log has yet to record the CLUSTER ENABLE of the old one.
 };
 
 struct EndState {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "core/failover/failover.hpp"
+#include "core/failover/standing.hpp"
 #include "core/machine.hpp"
 
 namespace vswim::core {
@@ -16,6 +17,7 @@ namespace {
 using Phase = EndState::Phase;
 constexpr Duration waiting_limit = milliseconds(1'500);  // leaves time for the log
 constexpr Duration others_first = milliseconds(750);     // before one with cluster-replica-no-failover
+constexpr Duration preferred_first = milliseconds(200);  // before one with a worse replica-priority
 constexpr Duration sync_wait_max = seconds(60);
 constexpr Duration retry_after = milliseconds(20);
 constexpr Duration courtship = seconds(1);  // from the question to the answer in the log
@@ -53,6 +55,15 @@ bool has_possible_heirs(const Machine& m) {
       peers, [&](const NodeId& peer) { return m.end.failover_asked || !told_not_to_stand(m, peer); });
 }
 
+// Whether a replica with a better priority than this one's may still catch up.
+bool is_second_choice(const Machine& m, const NodeId& node) {
+  return std::ranges::any_of(m.reachable_peers(), [&](const NodeId& peer) {
+    const auto told = m.view.offset(peer);
+    return told && told->may_stand && preference_of(m, peer) < preference_of(m, node) &&
+           !m.due(m.end.started + preferred_first);
+  });
+}
+
 std::optional<NodeId> heir(const Machine& m) {
   if (m.engine.reports == m.end.reports) return std::nullopt;  // how far this primary got is not known yet
   std::optional<Candidate> best;
@@ -60,7 +71,8 @@ std::optional<NodeId> heir(const Machine& m) {
     const auto* answer = offset_since(m, node, m.end.asked);
     if (answer == nullptr || !may_be_named(m, node, *answer) || answer->offset < m.engine.report.offset)
       continue;
-    const Candidate candidate{node, answer->offset, answer->synced};
+    if (is_second_choice(m, node) || supersedes(m.copy.version(), answer->version)) continue;
+    const Candidate candidate{node, answer->offset, answer->synced, 0, {}, priority_of(m, node)};
     if (!best || stands_before(candidate, *best)) best = candidate;
   }
   return best ? std::optional(best->node) : std::nullopt;

@@ -45,7 +45,7 @@ struct InSyncState {                       // of a primary
   std::uint64_t moved = 0;                  // wanted by slots that arrive
   std::uint64_t confirmed = 0;              // nothing before this can be lost
   std::optional<std::uint64_t> began_at{};  // who is to be named has at least what there was then
-  Instant began{}, wanted_at{};
+  Instant began{}, wanted_at{}, next_feed{};
 };
 
 // Of a node since it started: whether it has had everything that was confirmed. From then on it is asked before more is.

@@ -71,6 +71,10 @@ std::vector<ShardId> Lineage::path(const ShardId& shard, bool through_users) con
   return shards;
 }
 
+bool Lineage::descends_from(const ShardId& shard, const ShardId& ancestor) const {
+  return shard != ancestor && std::ranges::count(path(shard, true), ancestor) > 0;
+}
+
 // Rivals rank as the two substitutes do by which their ways parted, so that three never follow each other in a circle.
 Kin Lineage::kin(const ShardId& own, const ShardId& other) const {
   const auto ours = path(own, false), theirs = path(other, false);

@@ -40,6 +40,7 @@ class Lineage {
   void apply(std::string_view key, const std::optional<std::string>& value);
   const Founding* founding(const ShardId& shard) const;
   bool has_heirs(const ShardId& shard) const;
+  bool descends_from(const ShardId& shard, const ShardId& ancestor) const;  // also through a user's takeover
   Kin kin(const ShardId& own, const ShardId& other) const;
   std::map<ShardId, Kin> kin_of(const ShardId& own) const;  // all that are any
   // The founding by which the data of the two went different ways; null: none is known.

@@ -4,6 +4,7 @@
 
 #include "core/failover/failover.hpp"
 #include "core/failover/standing.hpp"
+#include "core/failover/takeover.hpp"
 #include "core/machine.hpp"
 
 namespace vswim::core {
@@ -65,6 +66,10 @@ bool everybody_answered(const Machine& m) {
   });
 }
 
+Candidate in_sync_candidate(const Machine& m, const NodeId& node, std::uint64_t offset) {
+  return {node, offset, true, 0, {}, priority_of(m, node)};
+}
+
 // Fresh answers first; a peer that is not FAIL and said nothing counts with what it last gossiped, for one
 // turn: who neither answers nor stands keeps nobody waiting for ever.
 std::vector<Candidate> candidates(const Machine& m) {
@@ -78,9 +83,10 @@ std::vector<Candidate> candidates(const Machine& m) {
     if (fresh != nullptr) {
       const auto* info = m.view.info(peer);
       const auto reign = info != nullptr ? info->loaded_reign : 0;
-      if (fresh->may_stand) others.push_back({peer, fresh->offset, fresh->synced, reign, fresh->version});
+      if (fresh->may_stand)
+        others.push_back({peer, fresh->offset, fresh->synced, reign, fresh->version, priority_of(m, peer)});
     } else if (const auto known = m.view.offset(peer); known && known->may_stand && m.failover.turns == 0) {
-      others.push_back({peer, known->offset, true});
+      others.push_back(in_sync_candidate(m, peer, known->offset));
     }
   }
   return others;
@@ -103,7 +109,8 @@ void on_elected(Machine& m, const contract::Completed& done) {
 
 void decide_standing(Machine& m) {
   const bool synced = m.copy.is_current() || keeps_confirmed(m);
-  const Candidate self{m.view.self(), standing_offset(m), synced, standing_reign(m), standing_version(m)};
+  const Candidate self{m.view.self(),     standing_offset(m),  synced,
+                       standing_reign(m), standing_version(m), m.settings.priority};
   const auto others = candidates(m);
   const auto rank = rank_of(self, others);
   const bool newer_file = std::ranges::any_of(others, [&](const Candidate& other) {
@@ -151,7 +158,7 @@ void begin(Machine& m, const NodeId& lost) {
 
 void bootstrap(Machine& m) {
   if (m.log.primaryship() || !m.leased() || m.end.phase != EndState::Phase::idle || !m.only_member()) return;
-  if (m.due(m.bootstrap_at)) propose_itself(m);
+  if (m.due(m.bootstrap_at)) propose_itself(m, inherited_registers(m));
 }
 
 bool propose_itself(Machine& m, contract::Batch more) {
@@ -209,11 +216,12 @@ void advise_rank(Machine& m) {
       const auto known = m.view.offset(peer);
       const bool primary = m.log.primaryship() && m.log.primaryship()->node == peer;
       if (peer != m.view.self() && known && known->may_stand && !primary)
-        others.push_back({peer, known->offset, true});
+        others.push_back(in_sync_candidate(m, peer, known->offset));
     }
     // As published, like the others': all compute one order, and a single one is the first.
     const auto own = m.view.offset(m.view.self());
-    rank = 1 + rank_of({m.view.self(), own ? own->offset : m.engine.report.offset, true}, others);
+    rank =
+        1 + rank_of(in_sync_candidate(m, m.view.self(), own ? own->offset : m.engine.report.offset), others);
   }
   if (m.failover.advised_rank == rank) return;
   m.failover.advised_rank = rank;
@@ -233,7 +241,8 @@ void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& qu
   const bool rival = m.is_replica_role() && m.log.primaryship()->node != from;
   const std::uint64_t least = m.copy.grade() == CopyGrade::none ? 0 : 1;
   const auto offset = rival ? std::max(standing_offset(m), least) : m.engine.report.offset;
-  const auto version = rival && accepts_versions(m, from) ? standing_version(m) : DataVersion{};
+  DataVersion version;
+  if (accepts_versions(m, from)) version = rival ? standing_version(m) : m.copy.version();
   m.send(from, OffsetAnswer{question.shard, std::max(offset, m.in_sync.offset),
                             stays && (rival ? has_copy_soon(m) : has_copy(m)),
                             m.copy.is_current() || keeps_confirmed(m), version});

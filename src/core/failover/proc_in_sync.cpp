@@ -221,6 +221,9 @@ void step_in_sync(Machine& m) {
   m.kept.all = true;
   s.none = false;
   if (s.offset == 0) return;  // nobody has asked
+  // While the stream is empty, no replica can show that it follows.
+  const auto& report = m.engine.report;
+  if (report.offset == 0 && report.replicas > 0 && m.every(retry_after, s.next_feed)) m.act(FeedReplicas{});
   if (!s.began_at) {
     s.began_at = s.offset;
     s.began = m.now;

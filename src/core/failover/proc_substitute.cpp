@@ -134,11 +134,40 @@ std::optional<NodeId> other_primary(const Machine& m) {
   return other && m.is_peer(*meta->primary) ? meta->primary : std::nullopt;
 }
 
-// Others reach it, and this node does not: it may serve, and clients would be led to both in turn.
+// Others reach it, and this node does not: it may serve, and clients would be led to both in turn. A node that hears nobody knows
+// nothing of that.
 bool only_link_is_broken(const Machine& m) {
   const auto node = other_primary(m);
-  return node && m.view.member(*node)->health == contract::Health::ok &&
+  return node && m.substitute.is_heard && m.view.member(*node)->health == contract::Health::ok &&
          offset_since(m, *node, m.now - ask_interval * rounds) == nullptr;
+}
+
+void ask_a_few_strangers(Machine& m) {
+  constexpr std::size_t asked_max = 3;
+  std::vector<NodeId> strangers;
+  for (const auto& [id, member] : m.view.members()) {
+    if (member.shard != m.view.own_shard() && member.health == contract::Health::ok) strangers.push_back(id);
+  }
+  for (std::size_t i = 0; i < std::min(asked_max, strangers.size()); ++i) {
+    std::swap(strangers[i], strangers[i + m.rng.below(strangers.size() - i)]);
+    ask(m, strangers[i]);
+  }
+}
+
+void doubt_other_shards(Machine& m) {
+  for (const auto& [shard, members] : m.view.shards()) {
+    if (shard != m.view.own_shard()) m.takeovers.unheard.insert(shard);
+  }
+}
+
+void call_the_roll(Machine& m) {
+  auto& unheard = m.takeovers.unheard;
+  std::erase_if(unheard, [&](const ShardId& shard) { return m.view.members_of(shard).empty(); });
+  if (unheard.empty() || !m.every(withdraw_interval, m.takeovers.next_roll_call)) return;
+  for (const auto& shard : unheard) {
+    const auto primary = m.view.primary_of(shard);
+    if (primary && m.view.is_alive(*primary)) ask(m, *primary);
+  }
 }
 
 void substitute(Machine& m) {
@@ -150,9 +179,13 @@ void substitute(Machine& m) {
   if (!m.every(ask_interval, s.next_round)) return;
   if (s.round == rounds) {
     s.round = 0;
-    if (!s.is_needless && !only_link_is_broken(m)) return leave_with_slots(m, false);
+    if (!s.is_needless && !only_link_is_broken(m)) {
+      doubt_other_shards(m);
+      return leave_with_slots(m, false);
+    }
   }
-  if (s.round++ == 0) s.is_needless = false;
+  if (s.round++ == 0) s.is_needless = s.is_heard = false;
+  ask_a_few_strangers(m);
   for (const auto& node : m.view.members_of(m.view.own_shard())) {
     if (node != m.view.self()) ask(m, node);
   }
@@ -206,12 +239,15 @@ bool claims_count(const Machine& m, const NodeId& with) {
 void on_substitute_answer(Machine& m, const NodeId& from, const status::Facts& facts) {
   auto& s = m.substitute;
   const auto& shard = m.view.member(from)->shard;
+  s.is_heard = true;
+  if (m.takeovers.unheard.erase(shard) != 0) m.dirty = true;
   if (shard == s.asked_kin) {
     if (!facts.serves || facts.gives_way) return;
     s.gives_way_to = shard;
     s.gives_way_until = m.now + time_for_a_majority(m);
     return;
   }
+  if (!m.is_peer(from) && m.takeovers.lineage.kin(m.view.own_shard(), shard) != Kin::descendant) return;
   // The terms of another shard's log, or those that only one side knows, say nothing.
   const bool by_version = m.is_peer(from) && accepts_versions(m, from);
   const auto other =
@@ -227,6 +263,7 @@ void step_substitute(Machine& m) {
   note_service(m);
   ask_stronger_kin(m);
   withdraw_claims_of_losers(m);
+  call_the_roll(m);
   substitute(m);
 }
 

@@ -10,6 +10,7 @@
 #include "base/mutation.hpp"
 #include "core/data/discarded_writes.hpp"
 #include "core/failover/takeover.hpp"
+#include "core/set/set.hpp"
 
 namespace vswim::core {
 
@@ -85,6 +86,7 @@ void forget_shard(Machine& m, const ShardId& shard) {
 Duration time_for_a_majority(const Machine& m) { return m.settings.lease_ttl + seconds(1); }
 
 void leave_with_slots(Machine& m, bool by_user) {
+  m.takeovers.stays_cluster = is_enabled_as_cluster(m);
   m.taken_slots = m.log.slots().owned();
   // Without a majority a restarted server does not see its log, but a set has only one shard with data.
   if (m.table.slotless && !m.settings.arbiter) m.taken_slots.set();
@@ -118,7 +120,12 @@ void note_founding(Machine& m, const contract::Register& reg) {
   m.takeovers.lineage.apply(reg.key, reg.value);
 }
 
-void forget_foundings(Machine& m) { m.takeovers.lineage = {}; }
+void forget_foundings(Machine& m) { m.takeovers = {}; }
+
+contract::Batch inherited_registers(const Machine& m) {
+  if (!m.takeovers.stays_cluster) return {};
+  return {{std::string(enabled_key), "yes", std::nullopt}};
+}
 
 std::optional<ShardId> heir_of_own_shard(const Machine& m) {
   const auto heir = heir_by_a_user(m);
@@ -126,6 +133,7 @@ std::optional<ShardId> heir_of_own_shard(const Machine& m) {
 }
 
 void follow_heir(Machine& m) {
+  if (m.log.primaryship() && !a_node_moves(m)) m.takeovers.stays_cluster = false;
   const auto heir = heir_of_own_shard(m);
   if (!heir) return;
   const bool by_user = heir_by_a_user(m).has_value();

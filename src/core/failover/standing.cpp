@@ -1,6 +1,7 @@
 #include "core/failover/standing.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "base/mutation.hpp"
 #include "core/failover/failover.hpp"
@@ -50,7 +51,7 @@ bool awaits_newer_primary(const Machine& m) {
   const auto& unlinked = m.engine.link_lost_at;
   const auto primary = m.view.offset(named->node);
   return unlinked && lost > *unlinked + m.settings.lease_ttl * 2 && primary &&
-         primary->offset > m.engine.report.offset;
+         (primary->offset > m.engine.report.offset || primary->history != m.engine.report.history);
 }
 
 bool copy_counts(const Machine& m) {
@@ -107,6 +108,31 @@ std::uint64_t standing_offset(const Machine& m) {
 
 DataVersion standing_version(const Machine& m) {
   return keeps_confirmed(m) ? DataVersion{} : m.copy.version();
+}
+
+std::uint32_t priority_of(const Machine& m, const NodeId& node) {
+  if (node == m.view.self()) return m.settings.priority;
+  const auto* info = m.view.info(node);
+  return info != nullptr && info->compares_versions ? info->priority : 0;
+}
+
+std::pair<bool, std::uint32_t> preference_of(const Machine& m, const NodeId& node) {
+  if (node == m.view.self()) return {m.settings.replica_no_failover, m.settings.priority};
+  const auto* info = m.view.info(node);
+  return info == nullptr ? std::pair(false, default_priority) : std::pair(info->no_failover, info->priority);
+}
+
+// The successor catches up before it takes over, so its priority matters more than its offset.
+std::optional<NodeId> best_successor(const Machine& m, std::vector<NodeId> replicas, bool named) {
+  std::erase_if(replicas, [&](const NodeId& node) {
+    const auto* info = m.view.info(node);
+    return info == nullptr || !info->takes_wishes || (info->no_failover && !named) || !m.view.is_alive(node);
+  });
+  const auto best = std::ranges::max_element(replicas, {}, [&](const NodeId& node) {
+    const auto told = m.view.offset(node).value_or(OffsetRegister{});
+    return std::tuple(told.may_stand, -std::int64_t{m.view.info(node)->priority}, told.offset);
+  });
+  return best == replicas.end() ? std::nullopt : std::optional(*best);
 }
 
 bool accepts_versions(const Machine& m, const NodeId& peer) {

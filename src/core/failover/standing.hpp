@@ -8,7 +8,10 @@
 // A primary that comes back asks its replicas by rules of its own (restart_rule.hpp).
 #pragma once
 
+#include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "core/data/data_copy.hpp"
 
@@ -36,6 +39,12 @@ std::uint64_t standing_offset(const Machine& m);
 std::uint64_t standing_reign(const Machine& m);
 // It is unknown for a node that has all confirmed writes in memory, because no other copy may outrank that one.
 DataVersion standing_version(const Machine& m);
+// replica-priority; 0 for a release that does not know it.
+std::uint32_t priority_of(const Machine& m, const NodeId& node);
+// Among servers with the same data, the one with the lowest value should be the primary.
+std::pair<bool, std::uint32_t> preference_of(const Machine& m, const NodeId& node);
+// Which of these replicas a primary asks to begin a planned failover. `named`: a user has chosen them.
+std::optional<NodeId> best_successor(const Machine& m, std::vector<NodeId> replicas, bool named);
 // If the peer's release is not known yet, a rejected message is safer than a decision that ignores the version.
 bool accepts_versions(const Machine& m, const NodeId& peer);
 

@@ -13,6 +13,8 @@ Duration time_for_a_majority(const Machine& m);
 void leave_with_slots(Machine& m, bool by_user);
 void note_founding(Machine& m, const contract::Register& reg);
 void forget_foundings(Machine& m);  // this node is in another cluster
+// What the first entry of a new shard's log takes over from the shard that it replaces.
+contract::Batch inherited_registers(const Machine& m);
 // The shard that this node's gives way to; absent: none.
 std::optional<ShardId> heir_of_own_shard(const Machine& m);
 void follow_heir(Machine& m);

@@ -20,7 +20,10 @@ bool same_place(const Machine& m, const contract::Member& a, const contract::Mem
   const auto* one = m.view.info(a.id);
   const auto* other = m.view.info(b.id);
   if (one == nullptr || other == nullptr || one->hostname != other->hostname) return false;
-  if (one->hostname.empty()) return a.address == b.address;
+  const bool same_client_address = !one->client_ipv4.empty() && one->client_ipv4 == other->client_ipv4 &&
+                                   one->client_port == other->client_port &&
+                                   one->client_tls_port == other->client_tls_port;
+  if (one->hostname.empty() && !same_client_address) return a.address == b.address;
   return one->port == other->port && (one->port != 0 || one->tls_port == other->tls_port);
 }
 

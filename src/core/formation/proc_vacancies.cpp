@@ -39,7 +39,7 @@ void ask_for_place(Machine& m) {
 
 // There is a place for everybody.
 void join_set(Machine& m) {
-  if (m.engine.report.keys > 0) return note_left_out(m);
+  if (m.engine.report.keys > 0 && !is_outdated_by_set(m)) return note_left_out(m);
   m.formation.place = m.owner_of(0);
   ask_for_place(m);
 }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "core/failover/standing.hpp"
 #include "core/formation/formation.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
@@ -92,13 +93,18 @@ std::optional<ShardId> better_place(const Machine& m) {
     const auto id = NodeId::parse(followed->id);
     return id ? shard_of(*id) : std::nullopt;
   }
-  for (const auto& [id, at] : m.outside.watch.companions()) {  // by id
-    if (id >= m.view.self()) break;
-    const bool beside =
-        std::ranges::any_of(followed->followers, [&at = at](const auto& f) { return f.at == at; });
-    if (beside) return shard_of(id);
+  std::vector<NodeId> beside{m.view.self()};
+  for (const auto& [id, at] : m.outside.watch.companions()) {
+    if (std::ranges::find(followed->followers, at, &OutsideFollower::at) == followed->followers.end())
+      continue;
+    if (id != m.view.self() && m.view.info(id) == nullptr)
+      return std::nullopt;  // Its priority is not known yet.
+    beside.push_back(id);
   }
-  return std::nullopt;
+  const bool by_id = std::ranges::any_of(beside, [&](const NodeId& id) { return priority_of(m, id) == 0; });
+  return shard_of(std::ranges::min(beside, {}, [&](const NodeId& id) {
+    return std::pair(preference_of(m, by_id ? m.view.self() : id), id);
+  }));
 }
 
 void find_place(Machine& m) {

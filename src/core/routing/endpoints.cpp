@@ -20,12 +20,15 @@ NodeInfo own_info(const Settings& settings, bool loading) {
   info.client_port = settings.announce_client_port;
   info.client_tls_port = settings.announce_client_tls_port;
   info.no_failover = settings.replica_no_failover;
+  info.priority = settings.priority;
+  info.unannounced = !settings.is_announced;
   info.tells_link = settings.tells_link;
   info.names_keys = settings.names_keys;
   info.takes_strings = settings.takes_strings;
   info.takes_wishes = settings.takes_wishes;
   info.arbiter = settings.arbiter;
-  info.sentinel_port = settings.sentinel_port;
+  const bool announces = settings.sentinel_port != 0 && settings.announce_sentinel_port != 0;
+  info.sentinel_port = announces ? settings.announce_sentinel_port : settings.sentinel_port;
   info.health = loading ? "loading" : "online";
   return info;
 }
@@ -56,6 +59,13 @@ Endpoint client_endpoint_of(const ClusterView& view, const Settings& settings, c
   if (info->client_port != 0) endpoint.port = info->client_port;
   if (info->client_tls_port != 0) endpoint.tls_port = info->client_tls_port;
   return endpoint;
+}
+
+ServerAddress sentinel_address_of(const ClusterView& view, const Settings& settings, const NodeId& id,
+                                  bool ipv6) {
+  const auto endpoint = client_endpoint_of(view, settings, id, ipv6);
+  const bool by_name = settings.preferred_endpoint_type == "hostname" && !endpoint.hostname.empty();
+  return {by_name ? endpoint.hostname : endpoint.ip, endpoint.client_port(settings.tls_replication)};
 }
 
 std::string preferred_host(const Endpoint& endpoint, const Settings& settings) {

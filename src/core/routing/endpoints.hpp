@@ -33,5 +33,8 @@ Endpoint client_endpoint_of(const ClusterView& view, const Settings& settings, c
 std::string preferred_host(const Endpoint& endpoint, const Settings& settings);
 // What this node publishes about itself.
 NodeInfo own_info(const Settings& settings, bool loading);
+// As the Sentinel port names a server.
+ServerAddress sentinel_address_of(const ClusterView& view, const Settings& settings, const NodeId& id,
+                                  bool ipv6);
 
 }  // namespace vswim::core

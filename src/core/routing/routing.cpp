@@ -32,6 +32,7 @@ void add_routes(RoutingTable& table, const ClusterView& view, const Settings& se
       const auto endpoint = endpoint_of(view, settings, *primary);
       route.host = endpoint.ip;
       route.port = settings.tls_replication ? endpoint.tls_port : endpoint.port;
+      route.announced = sentinel_address_of(view, settings, *primary, false);
       route.known = true;
     }
     if (shard == view.own_shard()) table.own_route = static_cast<std::uint16_t>(table.routes.size());
@@ -144,7 +145,8 @@ void add_state(RoutingTable& table, const ClusterView& view, const Settings& set
   std::vector<bool> live(table.routes.size());
   for (std::size_t i = 0; i < table.routes.size(); ++i) {
     const auto* primary = view.member(table.routes[i].primary);
-    live[i] = table.routes[i].known && primary != nullptr && !counts_as_lost(*primary, facts.lost_before);
+    live[i] = table.routes[i].known && primary != nullptr && !counts_as_lost(*primary, facts.lost_before) &&
+              !facts.unheard.contains(table.routes[i].shard);
   }
   const auto covered = [&](const SlotRange& range) {
     if (table.owner[range.first] != RoutingTable::unowned) return bool{live[table.owner[range.first]]};

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 
 #include "core/cluster_view.hpp"
 #include "core/core.hpp"
@@ -21,6 +22,7 @@ struct RoutingFacts {
   // Of a primary that was lost since then the successor is a moment away: nobody is refused for that.
   Instant lost_before = Instant::never();
   std::shared_ptr<const OutsideRoutes> outside{};  // of slots that nobody has here
+  std::set<ShardId> unheard{};  // These count as down, whatever the health of their members.
 };
 
 // Leaves lease_until and lapses alone. Among publishers with members the highest (claim, shard id) owns a

@@ -7,6 +7,11 @@ namespace {
 bool leased(const RoutingTable& table, Instant now) { return now < table.lease_until; }
 bool healthy(const RoutingTable& table, Instant now) { return table.cluster_ok && leased(table, now); }
 
+bool replica_reads(const RoutingTable& table, const RouteQuery& query) {
+  return table.replica_here && query.readonly_client && !query.write &&
+         (!table.lacks_data || query.of_channel);
+}
+
 // The slot belongs to this node's shard. A live lease is needed for whatever needs ownership, reads included;
 // a replica's READONLY reads need none, they are stale by agreement.
 Decision decide_own(const RoutingTable& table, const RouteQuery& query, Instant now) {
@@ -20,7 +25,7 @@ Decision decide_own(const RoutingTable& table, const RouteQuery& query, Instant 
     return table.writes_held && query.write ? Decision::hold : Decision::serve;
   }
   if (table.arriving) return Decision::hold;
-  if (table.replica_here && query.readonly_client && !query.write) return Decision::serve;
+  if (replica_reads(table, query)) return Decision::serve;
   const auto& route = table.routes[table.own_route];
   return (table.replica_here || table.named_elsewhere) && route.known ? Decision::moved
                                                                       : Decision::clusterdown;
@@ -44,8 +49,7 @@ Decision decide(const RoutingTable& table, const RouteQuery& query, Instant now)
     if (!leased(table, now)) return Decision::clusterdown;
     return table.writes_held && query.write ? Decision::hold : Decision::serve;
   }
-  const bool reads_of_replica = table.replica_here && query.readonly_client && !query.write;
-  if (table.mode[query.slot] == SlotMode::importing && query.asking && reads_of_replica)
+  if (table.mode[query.slot] == SlotMode::importing && query.asking && replica_reads(table, query))
     return Decision::serve;
   if (owner == table.own_route) return decide_own(table, query, now);
   return table.routes[owner].known ? Decision::moved : Decision::clusterdown;

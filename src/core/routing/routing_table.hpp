@@ -13,6 +13,7 @@
 
 #include "base/ids.hpp"
 #include "base/time.hpp"
+#include "core/engine.hpp"
 #include "core/routing/lease_deadline.hpp"
 #include "core/slots/slot_ranges.hpp"
 
@@ -31,6 +32,7 @@ struct Route {  // one shard's primary
   std::string endpoint_ipv6{}, tls_endpoint_ipv6{};  // for clients that came over IPv6
   std::string host{};                                // as its peers reach it, and
   std::uint16_t port = 0;                            // where it feeds replicas
+  ServerAddress announced{};                         // as the Sentinel port names it
 };
 
 struct OutsideRoutes {  // of another cluster, which has the slots that nobody has here (outside/)
@@ -66,6 +68,7 @@ struct RoutingTable {
   std::string down_reason;       // text of -CLUSTERDOWN when not cluster_ok
   bool primary_here = false;     // this node holds the settled right of primaryship
   bool replica_here = false;     // this node follows its shard's primary
+  bool lacks_data = false;       // This replica has not received its shard's data yet.
   bool named_elsewhere = false;  // the shard's log names another node primary, followed already or not
   bool handed_over =
       false;  // shutting down, and the log names another primary already: everything is redirected
@@ -98,6 +101,7 @@ struct RouteQuery {
   bool readonly_client = false;  // READONLY was sent on this connection
   bool asking = false;
   bool allow_reads_when_down = false;
+  bool of_channel = false;  // The slot is that of a shard channel, which needs no data.
 };
 
 // Pure; `now` is read by the caller for this very command.

@@ -9,7 +9,19 @@ namespace vswim::core {
 namespace {
 // Who has it says so at once; one that is behind is asked again after as long as was waited before.
 constexpr Duration soonest = milliseconds(2), latest = milliseconds(50);
+
+// An offset only counts within one replication history. A replica without a link may be far into one that has ended.
+bool is_behind_in_other_history(const Machine& m, const DataVersion& theirs) {
+  if (!theirs.known() || has_history(m, theirs.history)) return false;
+  const Age age = compare(theirs, m.copy.version());
+  return age != Age::equal && age != Age::newer;
+}
 }  // namespace
+
+bool has_history(const Machine& m, const std::string& history) {
+  const auto& own = m.engine.report;
+  return history == own.history || std::ranges::count(own.former_names, history) > 0;
+}
 
 bool ask_offsets(Machine& m, Instant since) {
   auto& asked = m.offsets.asked;
@@ -33,7 +45,11 @@ bool has_offset(const Machine& m, const NodeId& node, std::uint64_t offset, Inst
 }
 
 void on_offset_answer(Machine& m, const NodeId& from, const OffsetAnswer& answer) {
-  if (m.is_peer(from) && answer.shard == m.view.own_shard()) m.offsets.words[from] = {answer, m.now};
+  if (!m.is_peer(from) || answer.shard != m.view.own_shard()) return;
+  auto& said = (m.offsets.words[from] = {answer, m.now}).said;
+  if (!m.primary_here || !is_behind_in_other_history(m, answer.version)) return;
+  said.offset = 0;
+  said.synced = false;
 }
 
 }  // namespace vswim::core

@@ -22,6 +22,8 @@ struct Offsets {
   Instant asked = Instant::long_ago();
 };
 
+// Whether offsets in this replication history can be compared with this server's.
+bool has_history(const Machine& m, const std::string& history);
 bool ask_offsets(Machine& m, Instant since);  // true: they are asked now
 // What a member has said since then; null: nothing.
 const OffsetAnswer* offset_since(const Machine& m, const NodeId& node, Instant since);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/commands/commands.hpp"
+#include "core/failover/standing.hpp"
 #include "core/set/set.hpp"
 
 namespace vswim::core {
@@ -40,18 +41,6 @@ const char* parse(const Arguments& a, Options& options) {
   return nullptr;
 }
 
-std::optional<NodeId> best_of(const Machine& m, std::vector<NodeId> replicas, bool named) {
-  std::erase_if(replicas, [&](const NodeId& node) {
-    const auto* info = m.view.info(node);
-    return info == nullptr || !info->takes_wishes || (info->no_failover && !named) || !m.view.is_alive(node);
-  });
-  const auto best = std::ranges::max_element(replicas, {}, [&](const NodeId& node) {
-    const auto told = m.view.offset(node).value_or(OffsetRegister{});
-    return std::pair(told.may_stand, told.offset);
-  });
-  return best == replicas.end() ? std::nullopt : std::optional(*best);
-}
-
 void give_up(Machine& m, const std::string& why) {
   m.note(NoteLevel::warning, "failover: FAILOVER " + why);
   m.set.aborted = m.dirty = true;
@@ -73,8 +62,8 @@ Reply name_heir(Machine& m, const Arguments& arguments) {
   if (m.engine.report.replicas == 0) return Reply::error("ERR FAILOVER requires connected replicas.");
   if (options.force && (!options.timeout || !options.to))
     return Reply::error("ERR FAILOVER with force option requires both a timeout and target HOST and IP.");
-  const auto heir =
-      best_of(m, options.to ? members_at(m, *options.to, true) : m.reachable_peers(), options.to.has_value());
+  const auto heir = best_successor(m, options.to ? members_at(m, *options.to, true) : m.reachable_peers(),
+                                   options.to.has_value());
   if (!heir)
     return Reply::error(options.to ? "ERR FAILOVER target HOST and PORT is not a replica."
                                    : "ERR FAILOVER requires connected replicas.");

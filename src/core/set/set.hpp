@@ -20,6 +20,8 @@ struct Invocation;
 constexpr std::string_view enabled_key = "cluster-enabled";
 
 // ---- slotless.cpp ----
+std::string published_enabled_key(const ShardId& shard);  // in the global gossip
+bool is_enabled_as_cluster(const Machine& m);
 bool is_slotless(const Machine& m);  // by the owners in the routing table
 // What a set, or an arbiter, does not do; empty: nothing speaks against it.
 std::string refusal_in_set(const Machine& m, Command command, const Arguments& arguments);
@@ -34,7 +36,13 @@ bool is_finding_place(const Machine& m);            // in a set, right after its
 std::optional<bool> brings_keys(const Machine& m);  // NodeInfo
 // Those of these servers that may be the first primary; none: the server log says what is waited for.
 std::vector<PlacedServer> founders_of_set(Machine& m, std::vector<PlacedServer> servers);
+// Whether the set's primary has started from this server's data, or from a newer version of it.
+bool is_outdated_by_set(const Machine& m);
 void note_left_out(Machine& m);
+void warn_if_arbiter_has_data(Machine& m);
+constexpr std::string_view arbiter_with_data =
+    "has swim.arbiter yes, but is still a member with data from before: stop it, empty its folder and start "
+    "it again";
 
 // ---- proc_named_heir.cpp: FAILOVER ----
 Reply name_heir(Machine& m, const Arguments& arguments);

@@ -1,6 +1,9 @@
 // Which servers have a set's data: the one that it begins with, and those that may copy it.
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
+#include "core/failover/standing.hpp"
 #include "core/machine.hpp"
 #include "core/set/set.hpp"
 
@@ -11,6 +14,37 @@ namespace {
 void tell_once(Machine& m, NoteLevel level, const std::string& text) {
   if (m.set.told != text) m.note(level, text);
   m.set.told = text;
+}
+
+// How the files that one server has loaded relate to those of another. Terms only count within one shard.
+Age compare_brought(const NodeInfo& one, const NodeInfo& other) {
+  if (!one.brought_from.is_nil() && one.brought_from == other.brought_from)
+    return compare(one.brought, other.brought);
+  const auto without_term = [](const DataVersion& v) { return DataVersion{v.history, 0, v.offset, v.final}; };
+  return compare(without_term(one.brought), without_term(other.brought));
+}
+
+bool has_all_of(const NodeInfo& one, const NodeInfo& other) {
+  const Age age = compare_brought(one, other);
+  return age == Age::newer || age == Age::equal;
+}
+
+// It is empty if their copies cannot be compared.
+std::vector<PlacedServer> with_newest_copy(const Machine& m, const std::vector<PlacedServer>& servers) {
+  std::vector<PlacedServer> newest;
+  std::ranges::copy_if(servers, std::back_inserter(newest), [&](const PlacedServer& one) {
+    return std::ranges::all_of(servers, [&](const PlacedServer& other) {
+      return one.id == other.id || has_all_of(*m.view.info(one.id), *m.view.info(other.id));
+    });
+  });
+  return newest;
+}
+
+std::vector<PlacedServer> most_preferred(const Machine& m, std::vector<PlacedServer> servers) {
+  const auto preference = [&](const PlacedServer& server) { return preference_of(m, server.id); };
+  const auto best = preference(*std::ranges::min_element(servers, {}, preference));
+  std::erase_if(servers, [&](const PlacedServer& server) { return preference(server) != best; });
+  return servers;
 }
 
 }  // namespace
@@ -56,6 +90,8 @@ std::vector<PlacedServer> founders_of_set(Machine& m, std::vector<PlacedServer> 
     tell_once(m, NoteLevel::notice, "the set forms when " + why);
     return std::vector<PlacedServer>{};
   };
+  if (m.settings.seeds == Settings::unknown_seeds)
+    return waits("the names in swim.seeds have been looked up");
   if (servers.size() < m.settings.seeds)
     return waits("all " + std::to_string(m.settings.seeds) +
                  " servers of swim.seeds see each other, and this one sees " +
@@ -71,14 +107,30 @@ std::vector<PlacedServer> founders_of_set(Machine& m, std::vector<PlacedServer> 
     auto& without_keys = info->brings_functions ? with_functions : empty;
     (*info->brings_keys ? with_keys : without_keys).push_back(std::move(server));
   }
-  if (with_keys.size() > 1)
+  auto newest = with_newest_copy(m, with_keys);
+  if (newest.empty() && !with_keys.empty())
     return waits("only one server has keys, and both " + m.name_of(with_keys[0].id) + " and " +
-                 m.name_of(with_keys[1].id) + " have some: say FLUSHALL to those whose data is not wanted");
+                 m.name_of(with_keys[1].id) +
+                 " have some. It is not known which copy is the newest: say FLUSHALL to those whose data is "
+                 "not wanted");
   if (with_keys.empty() && with_functions.empty() && empty.empty())
     return waits("a server with swim.slots no is there that is no arbiter");
   m.set.told.clear();
-  if (!with_keys.empty()) return with_keys;
-  return with_functions.empty() ? empty : with_functions;
+  if (!newest.empty()) return most_preferred(m, std::move(newest));
+  return most_preferred(m, with_functions.empty() ? empty : with_functions);
+}
+
+bool is_outdated_by_set(const Machine& m) {
+  const auto shard = m.owner_of(0);
+  const auto primary = shard ? m.view.primary_of(*shard) : std::nullopt;
+  const auto* theirs = primary ? m.view.info(*primary) : nullptr;
+  const auto* own = m.view.info(m.view.self());
+  return theirs != nullptr && own != nullptr && has_all_of(*theirs, *own);
+}
+
+void warn_if_arbiter_has_data(Machine& m) {
+  if (m.settings.arbiter && m.log.slots().owns_any() && !std::exchange(m.set.warned_of_arbiter, true))
+    m.note(NoteLevel::warning, "this server " + std::string(arbiter_with_data));
 }
 
 void note_left_out(Machine& m) {

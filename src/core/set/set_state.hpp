@@ -16,6 +16,7 @@ struct SetState {
   std::optional<NodeId> heir;
   Instant limit{}, ask_at{};
   bool aborted = false;
+  bool warned_of_arbiter = false;
   std::string told;  // last, of what the set waits for before it forms
 };
 

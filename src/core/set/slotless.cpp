@@ -32,9 +32,18 @@ std::string refusal_to_change(const Machine& m, const Caller& caller, bool enabl
 
 }  // namespace
 
+std::string published_enabled_key(const ShardId& shard) {
+  return "shard:" + shard.hex() + ":" + std::string(enabled_key);
+}
+
+// A server that has restarted without a majority does not see its log, but it remembers the gossip.
+bool is_enabled_as_cluster(const Machine& m) {
+  if (m.takeovers.stays_cluster || m.log.revision(std::string(enabled_key))) return true;
+  return !m.log.primaryship() && m.view.global().value(published_enabled_key(m.view.own_shard())) != nullptr;
+}
+
 bool is_slotless(const Machine& m) {
-  if (m.settings.slots || in_flight(m, m.set.enabling) || m.log.revision(std::string(enabled_key)))
-    return false;
+  if (m.settings.slots || in_flight(m, m.set.enabling) || is_enabled_as_cluster(m)) return false;
   if (!one_shard_has_all(m)) return false;
   // Who is no member of that shard goes by its primary.
   const auto owner = m.table.owner.front();

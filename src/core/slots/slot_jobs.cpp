@@ -1,6 +1,7 @@
 // Changes of this shard's slots: the shard log first; after the settled commit the gossip projection, then
 // the client's OK; and keys of slots lost for good go only after the log is clear of them (rule I21).
 #include <algorithm>
+#include <utility>
 
 #include "base/mutation.hpp"
 #include "core/data/destruction.hpp"
@@ -161,8 +162,11 @@ void run_slot_jobs(Machine& m) {
 }
 
 void drop_lost_keys(Machine& m) {
+  if (m.engine.report.link_up) m.has_checked_files = true;  // Its primary has seen to that.
   if (!m.primary_here || !VSWIM_RULE(lost_keys)) return;
-  drop_slots(m, with_keys(m, m.log.slots().where(is_lost)));
+  const auto lost = with_keys(m, m.log.slots().where(is_lost));
+  if (!std::exchange(m.has_checked_files, true)) report_reloaded_keys(m, lost);
+  drop_slots(m, lost);
 }
 
 void end_slot_jobs(Machine& m, const std::string& reason) {

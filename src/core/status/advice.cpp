@@ -105,6 +105,8 @@ std::string why_refused(const Node& primary) {
   const auto& code = primary.facts->refusal;
   if (code == "OOM") return primary.address + " has used up its maxmemory, and may evict nothing (OOM)";
   if (code == "MISCONF") return primary.address + " could not save its data to its disk (MISCONF)";
+  if (code == "BUSY")
+    return primary.address + " has been running one script for longer than busy-reply-threshold (BUSY)";
   if (code == "NOREPLICAS") return "fewer replicas are in sync than min-replicas-to-write (NOREPLICAS)";
   if (code == no_room)
     return primary.address + " has as many as its maxclients, or its file descriptors, allow";
@@ -112,13 +114,23 @@ std::string why_refused(const Node& primary) {
                       : primary.address + " answers " + code;
 }
 
-std::string remedy_of_refusal(const Finding& finding) {
+std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding) {
   const auto& primary = *finding.shards.front()->primary();
   const auto& code = primary.facts->refusal;
   if (code == "OOM")
     return "allow it more: " + at(primary, "CONFIG SET maxmemory <bytes>") +
            "; or delete keys, or move slots away";
   if (code == "MISCONF") return "make room on its disk, then: " + at(primary, "BGSAVE");
+  if (code == "BUSY") {
+    const auto others = replicas(*finding.shards.front(), true);
+    return "wait for it, or end it: " + at(primary, "SCRIPT KILL") +
+           " (FUNCTION KILL for a function); if it has written, " +
+           (others.empty()
+                ? "only this ends it, and loses what is not saved: " + at(primary, "SHUTDOWN NOSAVE")
+                : "go on without its writes: " + at(*others.front(), cluster.slotless
+                                                                         ? "SWIM.CLUSTER FAILOVER FORCE"
+                                                                         : "CLUSTER FAILOVER FORCE"));
+  }
   if (code == no_room)
     return "end clients that are not needed, or restart it with a higher limit of file descriptors (ulimit "
            "-n) "
@@ -144,7 +156,7 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   }
   switch (finding.cause) {
     case Cause::failing_over: return "takes about a second: look again";
-    case Cause::writes_refused: return remedy_of_refusal(finding);
+    case Cause::writes_refused: return remedy_of_refusal(cluster, finding);
     case Cause::not_serving: return "wait if it has just started; its log says what it waits for";
     default: break;
   }
@@ -194,10 +206,15 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   switch (finding.cause) {
     case Cause::no_replica: return add_replica(cluster, shard);
+    case Cause::no_spare_replica:
+      return remedy_of_lost_replicas(cluster, shard) +
+             "; or let writes go on with fewer replicas, by swim.sync-shortage-refuses no and "
+             "min-replicas-to-write 0";
     case Cause::replicas_failed: return remedy_of_lost_replicas(cluster, shard);
     case Cause::no_failover:
       return at(*replicas(shard, true).front(), "CONFIG SET cluster-replica-no-failover no");
     case Cause::no_recent_copy:
+      if (replicas(shard, true).empty()) return remedy_of_lost_replicas(cluster, shard);
       return "wait for the sync of " + list(replicas(shard, true)) +
              "; if it begins again and again, let its primary keep more for it: " +
              at(*shard.primary(), "CONFIG SET client-output-buffer-limit \"replica 0 0 0\"") +
@@ -351,8 +368,10 @@ std::string what(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::silent)
     return list(finding.nodes) + " did not answer: what " + shard_name(cluster, shard) +
            " would survive is unsure";
-  return list(finding.nodes, " or ") + " must not fail, or " + shard_name(cluster, shard) +
-         " is down: " + why_at_risk(cluster, finding);
+  const auto risk = list(finding.nodes, " or ") + " must not fail, or " + shard_name(cluster, shard);
+  if (finding.cause == Cause::no_spare_replica)
+    return risk + " refuses writes: it needs every replica that is in sync";
+  return risk + " is down: " + why_at_risk(cluster, finding);
 }
 
 std::string remedy(const Cluster& cluster, const Finding& finding) {

@@ -45,9 +45,10 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   bool in_sync = false;        // as a replica: its link to the primary is up
   bool loading = false, syncing = false;
   bool leads = false, majority = false;
-  bool refuses_writes = false;  // as the primary, while too few replicas are in sync
-  std::string refusal;          // as the primary: the error's code, whatever the server has against writes
-  std::string outage;           // as the primary: what its loss would lead to now; a Cause's name, or none
+  bool refuses_writes = false;        // as the primary, while too few replicas are in sync
+  std::uint64_t replicas_needed = 0;  // as the primary: with fewer, it refuses writes
+  std::string refusal;  // as the primary: the error's code, whatever the server has against writes
+  std::string outage;   // as the primary: what its loss would lead to now; a Cause's name, or none
   std::vector<Voter> voters;
   std::vector<NodeId> heirs;  // replicas with a copy that is recent enough to take over
   std::vector<Move> moves;
@@ -97,6 +98,8 @@ struct Cluster {
   std::size_t forms_with = 0;  // servers that have to meet before a cluster forms itself; 0: it does not
   bool slotless = false;       // one data set, and
   std::string set_waits;       // what that waits for before it forms
+
+  std::vector<std::string> warnings;  // about the configuration; they do not change the verdict
 
   const Node* find(const NodeId& id) const;
   SlotSet unowned() const;

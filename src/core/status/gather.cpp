@@ -81,7 +81,9 @@ std::vector<Seen> last_seen(const Machine& m, const std::vector<Voter>& voters) 
     auto& seen = all.emplace_back(Seen{node, {}, {}});
     if (member->heard_at != Instant{})
       seen.silent_ms = static_cast<std::uint64_t>((m.now - std::min(m.now, member->heard_at)).ms());
-    if (const auto told = m.view.offset(node)) seen.offset = told->offset;
+    const auto told = m.view.offset(node);
+    if (told && (m.copy.grade() == CopyGrade::none || has_history(m, told->history)))
+      seen.offset = told->offset;
   }
   return all;
 }
@@ -112,6 +114,7 @@ Facts own_facts(const Machine& m) {
   facts.refuses_writes = m.primary_here && m.confirmations != nullptr && m.confirmations->refuses;
   if (m.primary_here) {
     facts.refusal = report.refusal;
+    facts.replicas_needed = m.settings.replicas_needed;
     facts.outage = name_of(outage_after_own_loss(m));
   }
   facts.in_sync = report.is_replica && report.link_up;
@@ -152,6 +155,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
   cluster.asked = asked;
   cluster.slotless = m.table.slotless;
   cluster.set_waits = m.set.told;
+  cluster.warnings = m.settings.warnings;
   const auto known = m.view.members().size();
   cluster.learning = known > 1 && m.now < m.status.settled_at;
   if (m.settings.shards > 0) {
@@ -174,7 +178,11 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
     shard.has_primary = primary.has_value();
     for (const auto& member : members)
       shard.nodes.push_back(node_of(m, *m.view.member(member), health, facts));
-    for (auto& node : shard.nodes) node.arbiter = is_arbiter(m, node.id);
+    for (auto& node : shard.nodes) {
+      node.arbiter = is_arbiter(m, node.id);
+      if (node.arbiter && shard.slots.any())
+        cluster.warnings.push_back(node.address + " " + std::string(arbiter_with_data));
+    }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });
     if (const auto* last = m.view.global().value(failover_key(id))) shard.failover = decode_event(*last);

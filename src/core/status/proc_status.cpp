@@ -172,6 +172,20 @@ void on_message(Machine& m, const NodeId& from, const Message& message) {
              message);
 }
 
+std::optional<contract::SendToCore> busy_answer(const Machine& m, Instant now,
+                                                const contract::ReceivedFromCore& received) {
+  const auto message = decode_status(received.bytes);
+  const auto* question = message ? std::get_if<Question>(&*message) : nullptr;
+  if (question == nullptr || question->events) return std::nullopt;
+  Facts facts = own_facts(m);
+  const Instant lease_until = m.lease_now();
+  facts.lease_ms = now < lease_until ? static_cast<std::uint64_t>((lease_until - now).ms()) : 0;
+  facts.serves = m.primary_here && now < lease_until;
+  facts.in_sync = false;  // A replica applies nothing meanwhile.
+  if (m.primary_here) facts.refusal = "BUSY";
+  return contract::SendToCore{received.from, encode_status(Answer{question->number, std::move(facts)})};
+}
+
 void step_asking(Machine& m) {
   step(m, m.status.facts_asked, false);
   step(m, m.status.events_asked, true);

@@ -135,6 +135,7 @@ std::string status_json(const Cluster& cluster) {
   JsonObject json;
   json.text("verdict", word(verdicts, verdict.level)).text("summary", summary(cluster, verdict));
   json.number("time_ms", cluster.at_ms).flag("asked", cluster.asked).flag("clear_bus", cluster.clear_bus);
+  json.raw("warnings", array_of(cluster.warnings, quoted));
   json.raw("findings",
            array_of(verdict.findings, [&](const Finding& f) { return finding_json(cluster, f); }));
   json.raw("shards",

@@ -62,6 +62,7 @@ std::string facts_text(const Facts& facts) {
   add("lacks-udp", joined(facts.lacks_udp, ',', hex));
   add("keeps", slots_text(facts.keeps, slot_ranges_max));
   add("keys", facts.keys == 0 ? "" : std::to_string(facts.keys));
+  add("needs", facts.replicas_needed == 0 ? "" : std::to_string(facts.replicas_needed));
   add("fitness", facts.fitness == 0 ? "" : std::to_string(facts.fitness));
   add("version", facts.version.known() ? version_text(facts.version) : "");
   add("awaits", joined(facts.awaits, ',', hex));
@@ -125,6 +126,7 @@ bool take_field(Facts& facts, std::string_view name, std::string_view value) {
   if (name == "offset") return number(facts.offset);
   if (name == "lease") return number(facts.lease_ms);
   if (name == "keys") return number(facts.keys);
+  if (name == "needs") return number(facts.replicas_needed);
   if (name == "fitness") return number(facts.fitness);
   if (name == "version") facts.version = parse_version(value).value_or(DataVersion{});
   if (name == "seen") return take_list(facts.seen, value, ',', parse_seen);

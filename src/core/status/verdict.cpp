@@ -5,14 +5,17 @@
 #include <map>
 #include <set>
 
+#include "base/mutation.hpp"
+
 namespace vswim::core::status {
 
 namespace {
 
-constexpr std::array causes = {
-    "none",       "no-majority",    "no-replica",     "replicas-failed", "no-failover", "no-recent-copy",
-    "no-witness", "too-few-voters", "all-together",   "failing-over",    "no-primary",  "not-serving",
-    "silent",     "unowned",        "writes-refused", "cut-off",         "no-tcp",      "no-udp"};  // Cause
+constexpr std::array causes = {"none",         "no-majority",    "no-replica",      "replicas-failed",
+                               "no-failover",  "no-recent-copy", "no-witness",      "too-few-voters",
+                               "all-together", "failing-over",   "no-primary",      "not-serving",
+                               "silent",       "unowned",        "writes-refused",  "cut-off",
+                               "no-tcp",       "no-udp",         "no-spare-replica"};  // Cause
 
 struct Votes {
   std::size_t all = 0, left = 0;  // of the shard's log
@@ -87,6 +90,18 @@ std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
   return finding;
 }
 
+// Whichever of them is lost, one replica fewer is left.
+std::vector<const Node*> needed_for_writes(const Shard& shard) {
+  const auto* primary = shard.primary();
+  if (!primary->facts || primary->facts->replicas_needed == 0) return {};
+  std::vector<const Node*> nodes;
+  for (const auto& node : shard.nodes) {
+    if (&node == primary || (!node.failed() && node.facts && node.facts->in_sync)) nodes.push_back(&node);
+  }
+  if (nodes.size() - 1 > primary->facts->replicas_needed) nodes.clear();
+  return nodes;
+}
+
 void add_risks(const Cluster& cluster, const Shard& shard, std::vector<Finding>& findings) {
   const auto* primary = shard.primary();
   if (shard.word() == nullptr || !primary->facts) {
@@ -98,6 +113,8 @@ void add_risks(const Cluster& cluster, const Shard& shard, std::vector<Finding>&
     const auto cause = outage_without(shard, [&](const NodeId& id) { return id == node->id; });
     if (cause != Cause::none) by_cause[cause].push_back(node);
   }
+  if (auto needed = needed_for_writes(shard); cluster.asked && !needed.empty())
+    by_cause[Cause::no_spare_replica] = std::move(needed);
   for (auto& [cause, nodes] : by_cause)
     findings.push_back({Level::risk, cause, {&shard}, std::move(nodes), {}});
 }
@@ -234,10 +251,14 @@ Cause outage_without(const Shard& shard, const std::function<bool(const NodeId&)
   const auto votes = votes_without(*word, lost);
   const auto* primary = shard.primary();
   if (primary != nullptr && !lost(primary->id)) return votes.majority() ? Cause::none : Cause::too_few_voters;
+  const bool serves = primary != nullptr && primary->facts && primary->facts->serves;
   std::vector<Heir> replicas;
   for (const auto& node : shard.nodes) {
-    if (&node != primary)
-      replicas.push_back({node.failed(), lost(node.id), node.no_failover, contains(word->heirs, node.id)});
+    if (&node == primary) continue;
+    // A replica that has no link to a serving primary would take over without the latest writes.
+    const bool misses_writes = serves && node.facts && !node.facts->in_sync;
+    const bool recent = contains(word->heirs, node.id) && !misses_writes;
+    replicas.push_back({node.failed(), lost(node.id), node.no_failover, recent});
   }
   if (const auto cause = why_no_heir(std::move(replicas)); cause != Cause::none) return cause;
   if (votes.majority() && votes.leader_left)
@@ -257,7 +278,7 @@ Verdict judge(const Cluster& cluster) {
     const auto before = findings.size();
     if (auto down = why_down(cluster, shard)) {
       findings.push_back(std::move(*down));
-    } else if (!cut_off) {
+    } else if (!cut_off && VSWIM_RULE(risks)) {
       add_risks(cluster, shard, findings);
     }
     if (findings.size() != before) told.insert(&shard);

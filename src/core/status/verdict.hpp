@@ -30,6 +30,7 @@ enum class Cause : std::uint8_t {
   cut_off,  // most servers did not answer the one that was asked
   no_tcp,   // a node is reached by the other protocol only
   no_udp,
+  no_spare_replica,  // The primary needs every replica in order to accept writes.
 };
 
 const char* name_of(Cause cause);  // as JSON and other nodes are told

@@ -10,6 +10,21 @@
 
 namespace vswim::module {
 
+namespace {
+
+// A replica connects to the address under which the cluster bus reaches its primary. With Sentinel it would be the announced one,
+// and health checks compare it with what the Sentinel port says.
+void announce_primary(std::string& info, const core::Route& primary) {
+  const auto fields = [](const std::string& host, std::uint16_t port) {
+    return "\r\nmaster_host:" + host + "\r\nmaster_port:" + std::to_string(port) + "\r\n";
+  };
+  const auto followed = fields(primary.host, primary.port);
+  if (const auto at = info.find(followed); at != std::string::npos)
+    info.replace(at, followed.size(), fields(primary.announced.host, primary.announced.port));
+}
+
+}  // namespace
+
 void InfoCommand::answer(Ctx* ctx, const std::vector<String*>& words) {
   const Reply reply(api_, api_.Call(ctx, "INFO", "vE", words.data() + 1, words.size() - 1));
   if (reply.failed()) {
@@ -22,6 +37,9 @@ void InfoCommand::answer(Ctx* ctx, const std::vector<String*>& words) {
   std::string text = filter_.statistics.rewrite(
       slotless ? rewrite_info_of_set(reply.text(), role_instead(filter_), filter_.table.hands_over)
                : rewrite_info(reply.text(), slots_wait));
+  if (const auto& table = filter_.table;
+      slotless && table.replica_here && table.own_route != core::RoutingTable::unowned)
+    announce_primary(text, table.routes[table.own_route]);
   constexpr std::string_view cluster_info = "# Cluster Info\r\n";  // since 9.1; empty outside of cluster mode
   if (const auto at = text.find(cluster_info); at != text.npos && !slotless)
     text.insert(at + cluster_info.size(), cluster_info_());

@@ -1,5 +1,6 @@
 #include "module/config/arguments.hpp"
 
+#include <algorithm>
 #include <charconv>
 
 #include "core/metadata.hpp"
@@ -113,28 +114,58 @@ bool parse_port(std::string_view digits, std::uint16_t& port) {
   return !digits.empty() && parsed.ec == std::errc{} && parsed.ptr == digits.data() + digits.size() &&
          port != 0;
 }
+
+constexpr std::string_view scheme_end = "://";
+
+std::string_view without_brackets(std::string_view host) {
+  return host.size() > 2 && host.front() == '[' && host.back() == ']' ? host.substr(1, host.size() - 2)
+                                                                      : host;
+}
+
+// "redis://user:password@host/0" becomes "host:6379".
+std::string without_url_parts(std::string_view seed) {
+  const std::size_t scheme = seed.find(scheme_end);
+  if (scheme == std::string_view::npos) return std::string(seed);
+  seed.remove_prefix(has_credentials(seed) ? seed.rfind('@') + 1 : scheme + scheme_end.size());
+  seed = seed.substr(0, seed.find_first_of("/?"));
+  const bool has_port = seed.find(':') != std::string_view::npos && !seed.ends_with(']');
+  return std::string(seed) + (has_port ? "" : ":6379");
+}
+
+bool parse_seed(std::string_view word, std::pair<std::string, std::uint16_t>& seed) {
+  std::uint16_t port = 0, bus = 0;
+  if (const std::size_t at = word.rfind('@'); at != std::string_view::npos) {
+    if (!parse_port(word.substr(at + 1), bus)) return false;
+    word = word.substr(0, at);
+  }
+  const std::size_t colon = word.rfind(':');
+  if (colon == std::string_view::npos || !parse_port(word.substr(colon + 1), port)) return false;
+  seed = {std::string(without_brackets(word.substr(0, colon))),
+          bus != 0 ? bus : static_cast<std::uint16_t>(port + bus_port_offset)};
+  return !seed.first.empty() && (bus != 0 || port <= UINT16_MAX - bus_port_offset);
+}
 }  // namespace
+
+bool has_credentials(std::string_view seed) {
+  return seed.find(scheme_end) != std::string_view::npos && seed.find('@') != std::string_view::npos;
+}
 
 bool parse_seeds(std::string_view text, std::vector<std::pair<std::string, std::uint16_t>>& seeds,
                  std::string& error) {
-  constexpr std::uint16_t bus_offset = 10'000, port_max = 65'535 - bus_offset;
-  for (std::string_view word : split_words(text)) {
-    const auto refuse = [&, whole = word] {
-      error = "swim.seeds are host:port pairs (the servers' own ports, up to " + std::to_string(port_max) +
-              ", or host:port@busport) separated by spaces or commas, not '" + std::string(whole) + "'";
+  std::size_t number = 0;
+  for (const std::string_view word : split_words(text, seed_separators)) {
+    ++number;
+    std::pair<std::string, std::uint16_t> seed;
+    if (!parse_seed(without_url_parts(word), seed)) {
+      // A password may contain separators, so any item may be a piece of it.
+      const auto item =
+          has_credentials(text) ? "item " + std::to_string(number) : "'" + std::string(word) + "'";
+      error = "swim.seeds are host:port pairs (the servers' own ports, up to " +
+              std::to_string(UINT16_MAX - bus_port_offset) +
+              ", or host:port@busport) separated by spaces or commas, not " + item;
       return false;
-    };
-    std::uint16_t port = 0, bus = 0;
-    if (const std::size_t at = word.rfind('@'); at != std::string_view::npos) {
-      if (!parse_port(word.substr(at + 1), bus)) return refuse();
-      word = word.substr(0, at);
     }
-    const std::size_t colon = word.rfind(':');
-    if (colon == std::string_view::npos || !parse_port(word.substr(colon + 1), port)) return refuse();
-    std::string_view host = word.substr(0, colon);
-    if (host.size() > 2 && host.front() == '[' && host.back() == ']') host = host.substr(1, host.size() - 2);
-    if (host.empty() || (bus == 0 && port > port_max)) return refuse();
-    seeds.emplace_back(std::string(host), bus != 0 ? bus : static_cast<std::uint16_t>(port + bus_offset));
+    if (std::ranges::find(seeds, seed) == seeds.end()) seeds.push_back(std::move(seed));
   }
   return true;
 }
@@ -145,10 +176,14 @@ bool are_seeds(std::string_view text, std::string& error) {
 }
 
 bool parse_followed(std::string_view text, std::vector<core::ServerAddress>& servers, std::string& error) {
+  if (text.find(scheme_end) != std::string_view::npos || text.find(';') != std::string_view::npos) {
+    error =
+        "swim.follow are host:port pairs separated by spaces or commas, not URLs or a list with semicolons";
+    return false;
+  }
   for (const std::string_view word : split_words(text)) {
     const std::size_t colon = word.rfind(':');
-    std::string_view host = word.substr(0, colon);
-    if (host.size() > 2 && host.front() == '[' && host.back() == ']') host = host.substr(1, host.size() - 2);
+    const std::string_view host = without_brackets(word.substr(0, colon));
     std::uint16_t port = 0;
     if (colon == std::string_view::npos || host.empty() || !parse_port(word.substr(colon + 1), port)) {
       error =

@@ -28,8 +28,10 @@ struct OwnSettings {
   bool keeper = false;
   bool adaptive_lease = false;
   bool slots = false, arbiter = false;
-  std::int64_t sentinel_port = 0;
-  std::string sentinel_name, sentinel_password, sentinel_reconfig_script;
+  std::int64_t sentinel_port = 0, sentinel_announce_port = 0;
+  bool slow_script_failover = false;
+  bool shows_sentinel_password = false;  // It is an argument of loadmodule, and the server cannot hide it.
+  std::string sentinel_name, sentinel_password, sentinel_users, sentinel_reconfig_script;
 };
 
 bool are_seeds(std::string_view text, std::string& error);
@@ -81,9 +83,13 @@ inline constexpr Setting own_settings[] = {
      "this server only votes, and never takes data"},
     {"sentinel-port", NumberSetting{&OwnSettings::sentinel_port, 0, 0, 65'535}, Changed::by_restart,
      "where it [answers as a Sentinel](one-data-set.md#the-sentinel-port); 0: nowhere"},
+    {"sentinel-announce-port", NumberSetting{&OwnSettings::sentinel_announce_port, 0, 0, 65'535},
+     Changed::by_restart, "the number under which clients reach that port, if it is another one"},
     {"sentinel-name", TextSetting{&OwnSettings::sentinel_name, is_sentinel_name, "mymaster"},
      Changed::by_restart, "the name that clients ask for there"},
     {"sentinel-password", TextSetting{&OwnSettings::sentinel_password}, Changed::by_restart, "of that port"},
+    {"sentinel-users", TextSetting{&OwnSettings::sentinel_users}, Changed::by_restart,
+     "the ACL users of this server that may log in there, separated by commas"},
     {"sentinel-reconfig-script", TextSetting{&OwnSettings::sentinel_reconfig_script}, Changed::by_restart,
      "a program that is run when the primary changes"},
     {"bind", TextSetting{&OwnSettings::bind}, Changed::by_restart,
@@ -115,6 +121,8 @@ inline constexpr Setting own_settings[] = {
      Changed::by_restart,
      "a command may keep the server busy for so long; then its client is disconnected and a replica takes "
      "over"},
+    {"slow-script-failover", YesNoSetting{&OwnSettings::slow_script_failover, false}, Changed::by_config_set,
+     "that limit applies to [scripts](recovering.md#a-script-never-ends), too"},
     {"keeper", YesNoSetting{&OwnSettings::keeper, true}, Changed::by_restart,
      "a helper process tells the others [at once](recovering.md#a-server-dies) when the server has died, and "
      "votes in its place"},
@@ -124,12 +132,16 @@ inline constexpr Setting own_settings[] = {
 bool parse_arguments(const std::vector<std::string_view>& arguments, OwnSettings& settings,
                      std::string& error);
 
-// "host:port" (the server's own port; its bus is 10 000 higher) or "host:port@busport" items separated by
-// spaces or commas; an IPv6 address stands in brackets. Gives bus ports.
+constexpr std::uint16_t bus_port_offset = 10'000;  // above the client port
+constexpr std::string_view seed_separators = " \t,;";
+bool has_credentials(std::string_view seed);  // It is a URL with a user or a password.
+
+// Items of the form "host:port" (the client port), "host:port@busport" or "redis://host:port". An IPv6 address stands in
+// brackets. Gives bus ports, and each seed once.
 bool parse_seeds(std::string_view text, std::vector<std::pair<std::string, std::uint16_t>>& seeds,
                  std::string& error);
 
-// "host:port" items of swim.follow, in the same form.
+// The "host:port" items of swim.follow.
 bool parse_followed(std::string_view text, std::vector<core::ServerAddress>& servers, std::string& error);
 
 // The numeric addresses to bind the bus to, from a `bind` setting: "*" means all of them (an empty list), a

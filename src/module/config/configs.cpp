@@ -1,6 +1,9 @@
 #include "module/config/configs.hpp"
 
+#include <utility>
+
 #include "base/overloaded.hpp"
+#include "module/filter/command_keys.hpp"
 
 namespace vswim::module {
 namespace {
@@ -70,6 +73,8 @@ int set_secret(const char*, String* value, void* data, String** error) {
 }  // namespace
 
 bool register_configs(const Api& api, Ctx* ctx, OwnSettings& settings, std::string& error) {
+  // An argument is the default of its setting, and CONFIG REWRITE leaves out defaults. It has to write one that is hidden.
+  const auto hidden = settings.shows_sentinel_password ? "" : std::exchange(settings.sentinel_password, "");
   bool registered = true;
   for (const Setting& setting : own_settings) {
     const unsigned fixed = setting.changed == Changed::by_restart ? config_flag::immutable : 0;
@@ -106,9 +111,30 @@ bool register_configs(const Api& api, Ctx* ctx, OwnSettings& settings, std::stri
     error = "the server refused to register the swim.* configs";
     return false;
   }
-  if (api.LoadConfigs(ctx) == api_ok) return true;
-  error = "a swim.* setting in the server's configuration is not valid (see the line above)";
-  return false;
+  if (api.LoadConfigs(ctx) != api_ok) {
+    error = "a swim.* setting in the server's configuration is not valid (see the line above)";
+    return false;
+  }
+  if (settings.sentinel_password.empty()) settings.sentinel_password = hidden;
+  return true;
+}
+
+std::vector<std::string> without_password(const std::vector<std::string_view>& arguments) {
+  std::vector<std::string> shown;
+  for (std::size_t i = 0; i + 1 < arguments.size(); i += 2) {
+    if (equal_ignoring_case(arguments[i], "sentinel-password")) continue;
+    shown.emplace_back(arguments[i]);
+    shown.emplace_back(arguments[i + 1]);
+  }
+  return shown;
+}
+
+void show_arguments(const Api& api, Ctx* ctx, const std::vector<std::string>& arguments) {
+  std::vector<String*> words{
+      api.make("")};  // The server skips the first, which it takes for a command's name.
+  for (const auto& argument : arguments) words.push_back(api.make(argument));
+  api.UpdateRuntimeArgs(ctx, words.data(), static_cast<int>(words.size()));
+  for (String* word : words) api.FreeString(nullptr, word);
 }
 
 }  // namespace vswim::module

@@ -13,4 +13,8 @@ namespace vswim::module {
 // when the server refuses one.
 bool register_configs(const Api& api, Ctx* ctx, OwnSettings& settings, std::string& error);
 
+// HELLO shows the arguments of loadmodule to every user. From Valkey 8.1 on a module can change them once it is loaded.
+std::vector<std::string> without_password(const std::vector<std::string_view>& arguments);
+void show_arguments(const Api& api, Ctx* ctx, const std::vector<std::string>& arguments);
+
 }  // namespace vswim::module

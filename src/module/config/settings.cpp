@@ -1,12 +1,15 @@
 #include "module/config/settings.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 #include <vector>
 
 #include "module/commands/rewriting.hpp"
 #include "module/config/bind_names.hpp"
+#include "module/config/warnings.hpp"
+#include "module/filter/access.hpp"
 #include "module/keyspace/plain_strings.hpp"
 #include "module/replication/tls_socket.hpp"
 #include "runtime/replace_file.hpp"
@@ -17,6 +20,7 @@ namespace vswim::module {
 namespace {
 
 constexpr const char* sync_delay = "repl-diskless-sync-delay";
+constexpr const char* backlog_ttl = "repl-backlog-ttl";
 
 std::string text_of(const std::string& path) {
   std::ostringstream text;
@@ -26,7 +30,10 @@ std::string text_of(const std::string& path) {
 
 // What the files of Sentinel's users say counts in a set, unless a cluster-* setting says otherwise.
 void add_replica_settings(const ServerSettings& server, core::Settings& settings) {
-  settings.replica_no_failover |= server.number("replica-priority", 1) == 0;
+  const auto priority = static_cast<std::uint32_t>(server.number("replica-priority", settings.priority));
+  settings.replica_no_failover |= priority == 0;
+  if (priority != 0) settings.priority = priority;
+  settings.is_announced = server.text("replica-announced") != "no";
   for (auto* host : {&settings.announce_client_ipv4, &settings.announce_client_ipv6}) {
     if (host->empty() && settings.announce_ip.empty()) *host = server.text("replica-announce-ip");
   }
@@ -54,6 +61,22 @@ decltype(sentinel::Settings::tls) sentinel_tls(const ServerSettings& server, con
   return nullptr;
 }
 
+sentinel::User sentinel_user(const Api& api, std::string_view name) {
+  Strings words(api);
+  words.add(name);
+  words.add("failover");
+  sentinel::User result;
+  for (const auto& rule : rules_of(api, words.data()[0])) {
+    result.needs_no_password |= rule == "nopass";
+    if (rule.starts_with('#')) result.password_hashes.push_back(rule.substr(1));
+  }
+  if (User* user = api.GetModuleUserFromUserName(words.data()[0])) {
+    result.may_fail_over = api.ACLCheckCommandPermissions(user, words.data() + 1, 1) == api_ok;
+    api.FreeModuleUser(user);
+  }
+  return result;
+}
+
 std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all, const Log& log) {
   const auto& own = all.own;
   if (own.sentinel_port == 0 && own.sentinel_reconfig_script.empty()) return nullptr;
@@ -66,10 +89,14 @@ std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all, cons
   }();
   constexpr std::int64_t share = 4;  // the descriptors are the server's, too
   const auto connections = std::max<std::int64_t>(all.server().number("maxclients", 0) / share, 1);
-  return std::make_shared<sentinel::Settings>(
-      sentinel::Settings{all.for_core(), bind, own.sentinel_name, own.sentinel_password,
-                         own.sentinel_reconfig_script, all.server().yes("protected-mode"),
-                         static_cast<std::size_t>(connections), sentinel_tls(all.server(), log)});
+  // The server loads its users after its modules. Until then nobody gets in.
+  auto users = all.sentinel_users();
+  for (const auto name : split_words(own.sentinel_users)) users.try_emplace(std::string(name));
+  return std::make_shared<sentinel::Settings>(sentinel::Settings{
+      all.for_core(), bind, own.sentinel_name, own.sentinel_password, own.sentinel_reconfig_script,
+      all.server().yes("protected-mode"), static_cast<std::size_t>(connections),
+      sentinel_tls(all.server(), log),
+      std::filesystem::path(all.server().text("dir")) / (all.state_file() + ".primary"), std::move(users)});
 }
 
 }  // namespace
@@ -78,6 +105,8 @@ void Settings::read_server() {
   const std::string directory(server_.text("dir"));
   server_ = ServerSettings::read(api_, ctx_);
   if (server_.text("dir") != directory) keep_state_in_reach(directory);
+  keep_backlog();
+  read_sentinel_users();
 }
 
 core::Settings Settings::for_core() const {
@@ -100,7 +129,18 @@ core::Settings Settings::for_core() const {
   settings.slots = own.slots;
   if (!own.slots) add_replica_settings(server_, settings);
   settings.arbiter = own.arbiter;
-  settings.seeds = split_words(own.seeds).size();
+  const auto by_server =
+      server_.number("min-replicas-max-lag", 0) == 0 ? 0 : server_.number("min-replicas-to-write", 0);
+  settings.replicas_needed =
+      static_cast<std::uint64_t>(std::max(by_server, own.sync_shortage_refuses ? own.min_sync_replicas : 0));
+  settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
+  settings.warnings = warnings_;
+  if (seed_lookup_) {
+    settings.seeds = seed_lookup_->servers;
+    if (!seed_lookup_->failures.empty())
+      settings.warnings.push_back("swim.seeds: no address for " + seed_lookup_->failures);
+  }
+  settings.announce_sentinel_port = static_cast<std::uint16_t>(own.sentinel_announce_port);
   settings.sentinel_port = static_cast<std::uint16_t>(own.sentinel_port);
   return settings;
 }
@@ -136,6 +176,10 @@ std::string Settings::state_file() const {
   return std::string(file.empty() ? "nodes.conf" : file) + ".swim";
 }
 
+std::string Settings::dump_path() const {
+  return std::filesystem::path(server_.text("dir")) / server_.text("dbfilename");
+}
+
 // CONFIG SET dir: the state stays where it is, for a start from either folder.
 void Settings::keep_state_in_reach(const std::string& former_directory) const {
   const std::string directory(server_.text("dir"));
@@ -146,6 +190,24 @@ void Settings::keep_state_in_reach(const std::string& former_directory) const {
 std::string Settings::configuration_path() const {
   const Reply server(api_, api_.Call(ctx_, "INFO", "c", "server"));
   return std::string(info_field(server.text(), "config_file"));
+}
+
+bool Settings::read_sentinel_users() {
+  sentinel::Users users;
+  for (const auto name : split_words(own.sentinel_users)) users.emplace(name, sentinel_user(api_, name));
+  return std::exchange(sentinel_users_, users) != users;
+}
+
+void Settings::check_configuration() {
+  warnings_ = configuration_warnings(own, text_of(configuration_path()), server_.client_port(), bus_port_);
+  for (const auto& warning : warnings_) log_.warning(warning);
+}
+
+// Without a backlog a primary's offset stands still and its dumps name no history, so a stale replica could not be told from a
+// current one.
+void Settings::keep_backlog() const {
+  if (server_.number(backlog_ttl, 0) == 0) return;
+  const Reply set(api_, api_.Call(ctx_, "CONFIG", "ccc", "SET", backlog_ttl, "0"));
 }
 
 void Settings::shorten_sync_delay() {
@@ -162,7 +224,7 @@ void Settings::shorten_sync_delay() {
 void Settings::clean_configuration_file() const {
   const std::string path = configuration_path();
   const std::string text = text_of(path);
-  std::vector<std::string_view> not_ours{"replicaof", "slaveof"};
+  std::vector<std::string_view> not_ours{"replicaof", "slaveof", backlog_ttl};
   if (chose_sync_delay_ && ServerSettings::read(api_, ctx_).number(sync_delay, 0) == 0)
     not_ours.push_back(sync_delay);
   const std::string cleaned = without_settings(text, not_ours);

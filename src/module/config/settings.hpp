@@ -3,7 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "core/core.hpp"
 #include "module/config/arguments.hpp"
@@ -11,6 +14,7 @@
 #include "module/server_api/api.hpp"
 #include "module/server_api/log.hpp"
 #include "runtime/node.hpp"
+#include "sentinel/settings.hpp"
 
 namespace vswim::module {
 
@@ -30,14 +34,25 @@ class Settings {
   runtime::NodeSettings for_node() const;
   Address announced_bus() const;  // ip unset: as it is reached
   std::string state_file() const;
+  std::string dump_path() const;
+
+  void check_configuration();  // It logs warnings, and keeps them for SWIM.STATUS.
+  // Returns whether that changes what for_core() gives.
+  bool set_seed_lookup(const std::optional<runtime::SeedLookup>& lookup) {
+    return std::exchange(seed_lookup_, lookup) != lookup;
+  }
+  // Returns whether that changes what for_node() gives. Other modules may change users unseen, so this asks the server.
+  bool read_sentinel_users();
+  const sentinel::Users& sentinel_users() const { return sentinel_users_; }
 
   // Replicas start to sync at once, unless the user has chosen a delay.
   void shorten_sync_delay();
-  // CONFIG REWRITE wrote the role of the moment, and the delay that this module chose: neither is the user's.
+  // CONFIG REWRITE wrote the role of the moment, and the values that this module chose: none is the user's.
   void clean_configuration_file() const;
 
  private:
   std::string configuration_path() const;
+  void keep_backlog() const;
   void keep_state_in_reach(const std::string& former_directory) const;
 
   const Api& api_;
@@ -45,6 +60,9 @@ class Settings {
   const Log& log_;
   ServerSettings server_;
   std::uint16_t bus_port_;
+  std::vector<std::string> warnings_;
+  std::optional<runtime::SeedLookup> seed_lookup_;
+  sentinel::Users sentinel_users_;
   bool chose_sync_delay_ = false;  // not the user
 };
 

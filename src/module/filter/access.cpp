@@ -14,21 +14,21 @@ constexpr int tells_who_has_authenticated = 0x00090100;  // 9.1
 
 }  // namespace
 
-std::vector<std::string> Access::rules_of(String* name) const {
-  User* user = api_.GetModuleUserFromUserName(name);
+std::vector<std::string> rules_of(const Api& api, String* name) {
+  User* user = api.GetModuleUserFromUserName(name);
   if (!user) return {};
-  String* rules = api_.GetModuleUserACLString(user);
-  const auto parts = split_words(api_.text(rules), " ");
+  String* rules = api.GetModuleUserACLString(user);
+  const auto parts = split_words(api.text(rules), " ");
   std::vector<std::string> words;
   if (std::ranges::count(parts, "on") > 0) words.assign(parts.begin(), parts.end());
-  api_.FreeString(nullptr, rules);
-  api_.FreeModuleUser(user);
+  api.FreeString(nullptr, rules);
+  api.FreeModuleUser(user);
   return words;
 }
 
 bool Access::default_user_has(std::string_view word) const {
   String* name = api_.make("default");
-  const auto rules = rules_of(name);
+  const auto rules = rules_of(api_, name);
   api_.FreeString(nullptr, name);
   return std::ranges::count(rules, word) > 0;
 }
@@ -36,7 +36,7 @@ bool Access::default_user_has(std::string_view word) const {
 bool Access::may_do_all(ClientState& client) {
   if (client.rights_of != users_) {
     String* name = api_.GetClientUserNameById(ctx_, client.id);
-    const auto rules = name ? rules_of(name) : std::vector<std::string>{};
+    const auto rules = name ? rules_of(api_, name) : std::vector<std::string>{};
     if (name) api_.FreeString(ctx_, name);
     const auto has = [&](std::string_view rule) { return std::ranges::count(rules, rule) > 0; };
     const bool less = std::ranges::any_of(

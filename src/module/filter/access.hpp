@@ -13,6 +13,9 @@
 
 namespace vswim::module {
 
+// The words of a user's ACL rules. There are none for a user who is switched off or does not exist.
+std::vector<std::string> rules_of(const Api& api, String* name);
+
 class Access {
  public:
   enum class Verdict : std::uint8_t {
@@ -42,8 +45,6 @@ class Access {
   }
 
  private:
-  // None of a user who is switched off, or not there.
-  std::vector<std::string> rules_of(String* name) const;
   bool default_user_has(std::string_view word) const;
 
   const Api& api_;

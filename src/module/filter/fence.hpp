@@ -28,6 +28,7 @@ class Fence {
   // of a turn, until the kernel ticks. Should that ever be wrong, before_sleep() lets nothing of them leave.
   Instant about_now(const core::RoutingTable& table);
   void served(const core::RoutingTable& table) {
+    if (table.replica_here) return;  // A replica's reads need no lease.
     window_.served(table);
     plain_ = false;
     look_behind(table);

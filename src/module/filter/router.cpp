@@ -115,6 +115,7 @@ core::RouteQuery Router::query_on(const Call& call, core::Slot slot) {
   if (call.command.special == Special::import_keys && table_.mode[slot] == core::SlotMode::importing)
     query.asking = true;
   if (!call.command.pubsub) return query;
+  query.of_channel = true;
   query.readonly_client = true;  // shard channels are served by replicas too, and a replica's SPUBLISH
   if (situation_.native_replica) query.write = false;  // is not in any replication stream
   // What has to be held is held all the same; the lease is needed all the same where this shard is primary.
@@ -192,6 +193,8 @@ Verdict Router::judge_in_set(const Call& call, Instant now) {
   const Decision decision = decide_in_set(write, now);
   if (decision == Decision::hold) return {decision, held_text};
   if (situation_.native_replica && decision == Decision::serve) {
+    if (table_.lacks_data && command.has_keys() && !command.pubsub && !command.write)
+      return {Decision::clusterdown, "MASTERDOWN This replica has not received the data yet"};
     // With replica-read-only no a former primary would go on acknowledging writes.
     const bool unguarded = command.write && (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0;
     return unguarded || call.client.confirms == ClientState::Confirms::yes ? refusal_in_set(write)

@@ -25,12 +25,18 @@ std::size_t line_of(std::uint64_t number, bool first) {
   return first ? lines - 1 : std::min(static_cast<std::size_t>(std::countr_zero(number)), lines - 2);
 }
 
+std::filesystem::path working_directory() {
+  std::error_code unknown;
+  return std::filesystem::current_path(unknown);
+}
+
 }  // namespace
 
 void AofMarks::open(const std::string& path, const std::string& folder, const std::string& name) {
   path_ = path;
   folder_ = folder;
   name_ = name;
+  directory_ = working_directory();
   manifest_path_ = folder_ / (name + ".manifest");
   if (const auto marks = read(); !marks.empty()) last_ = marks.front();
 }
@@ -61,7 +67,7 @@ std::vector<AofMarks::Mark> AofMarks::read() const {
 }
 
 // Nobody waits for the disk. Another thread has it keep a first mark, without which a power loss would leave none that fits,
-// and the mark of a new term, without which the file would seem older than those of the replicas.
+// and the mark of a new term or role, without which the file would compare wrongly with those of the replicas.
 bool AofMarks::write(const Mark& mark, bool first) {
   std::string text = std::to_string(mark.number) + ' ' + mark.age.shard.hex();
   for (const auto number :
@@ -80,7 +86,7 @@ bool AofMarks::write(const Mark& mark, bool first) {
   const auto at = static_cast<off_t>(line_of(mark.number, first) * line_bytes);
   if (::pwrite(file.get(), line.data(), line_bytes, at) != static_cast<ssize_t>(line_bytes)) return false;
   const bool busy = syncs_.valid() && syncs_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
-  if ((first || mark.age.reign != last_.age.reign) && !busy)
+  if ((first || mark.age.reign != last_.age.reign || mark.age.of_primary != last_.age.of_primary) && !busy)
     syncs_ = std::async([written = std::move(file)] { ::fsync(written.get()); });
   return true;
 }
@@ -157,6 +163,11 @@ bool AofMarks::find_end(bool anew) {
   return true;
 }
 
+bool AofMarks::is_left_behind() {
+  if (directory_ && directory_ != working_directory()) directory_.reset();
+  return !directory_;
+}
+
 bool AofMarks::is_being_replaced() const {
   return size_of(folder_ / ("temp-" + name_ + ".incr")).has_value();
 }
@@ -168,9 +179,13 @@ void AofMarks::mark(const DataAge& age, std::uint64_t unwritten) {
 }
 
 void AofMarks::close() {
-  if (!std::exchange(last_.age.of_primary, false)) return;
-  ++last_.number;
-  failed_ = !write(last_, false);
+  waiting_.reset();
+  if (!last_.age.of_primary) return;
+  Mark closed = last_;
+  ++closed.number;
+  closed.age.of_primary = false;
+  failed_ = !write(closed, false);
+  last_ = closed;
 }
 
 void AofMarks::write_waiting() {

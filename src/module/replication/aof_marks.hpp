@@ -39,6 +39,8 @@ class AofMarks {
   bool look();
   // The server writes a file that takes the place of this one, and appends to this one no more. Or it once did, and was killed.
   bool is_being_replaced() const;
+  // Since CONFIG SET dir, a rewrite may have begun a file elsewhere, while the next start loads this one.
+  bool is_left_behind();
   // After look(): the file has this data, when the server has appended so many bytes more.
   void mark(const DataAge& age, std::uint64_t unwritten);
   // The server has stopped appending or fails to, so the file may lack writes that this primary has sent.
@@ -67,7 +69,8 @@ class AofMarks {
 
   std::string path_, name_;
   std::filesystem::path folder_, manifest_path_;
-  std::optional<AofManifest> manifest_;  // as last seen, at
+  std::optional<std::filesystem::path> directory_;  // of the server, until that changes
+  std::optional<AofManifest> manifest_;             // as last seen, at
   std::filesystem::file_time_type manifest_time_;
   Place end_;
   Mark last_;

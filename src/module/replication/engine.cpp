@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "module/commands/rewriting.hpp"
-#include "module/server_api/answer.hpp"
 #include "module/server_api/brief_setting.hpp"
 #include "module/server_api/databases.hpp"
 #include "module/server_api/numbers.hpp"
@@ -103,6 +102,7 @@ void Engine::follow(const core::Follow& target) {
   // resync would leave it empty.
   emptied_ = emptied_ || (replica_ && !attached_ && keys() == 0);
   attached_ = true;
+  if (refusal_ == "MISCONF") tolerate_disk_errors(true);
   if (std::exchange(emptied_, false)) replicate("NO", "ONE");
   if (replicate(target.host, std::to_string(target.port))) replica_ = true;
 }
@@ -219,7 +219,7 @@ std::optional<std::uint64_t> Engine::unwritten_aof() const {
 
 void Engine::mark_aof() {
   if (known_.history.empty() || loading_) return;
-  if (!has_aof() || refusal_ == "MISCONF") return aof_marks.close();
+  if (!has_aof() || refusal_ == "MISCONF" || aof_marks.is_left_behind()) return aof_marks.close();
   if (!aof_marks.look() && !mark_wanted_) return;
   const ReplicationInfo info = read_replication();
   if (info.history != known_.history || info.sync_in_progress || emptied_) return;
@@ -308,36 +308,28 @@ core::EngineReport Engine::report(Instant now) {
   report.syncing_replicas = info.replicas - info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();
   if (info.is_replica && info.link_up) report.link = own_end_;
-  if (info.is_replica || loading_) {
-    refusal_.clear();
+  if (loading_) {
     next_refusal_ = now;
-  } else if (now >= next_refusal_) {
-    refusal_ = refusal();
+  } else if (now >= next_refusal_ || info.is_replica != refusal_of_replica_) {
+    refusal_ = info.is_replica ? refusals_.of_replica() : refusals_.of_primary(now, info.replicas);
+    refusal_of_replica_ = info.is_replica;
     next_refusal_ = now + refusal_interval;
+    if (refusal_ != "MISCONF") tolerate_disk_errors(false);
   }
   report.refusal = refusal_;
   replicas_ = info.replicas;
   return report;
 }
 
-bool Engine::takes_clients() const {
-  ServerInfo* info = api_.GetServerInfo(ctx_, "clients");
-  const auto number = [&](const char* name) {
-    const char* value = api_.ServerInfoGetFieldC(info, name);
-    return leading_number<std::uint64_t>(value ? value : "");
-  };
-  const auto most = number("maxclients"), connected = number("connected_clients") + replicas_;
-  api_.FreeServerInfo(ctx_, info);
-  return most == 0 || connected < most;
-}
-
-// The server is asked whether it would run one, and whether it has room for who would send it. Of a dry run that
-// passes 8.0 gives no reply at all.
-std::string Engine::refusal() const {
-  const Answer dry_run(api_, api_.Call(ctx_, "SET", "DMSEcc", "key", "value"));
-  const auto error = dry_run.error();
-  if (error.empty()) return takes_clients() ? "" : "MAXCLIENTS";
-  return std::string(error.substr(0, error.find(' ')));
+// By default a replica that cannot save ends itself at the next write of its primary. A primary that has handed over because of
+// its disk is still a useful copy, and a vote.
+void Engine::tolerate_disk_errors(bool wanted) {
+  constexpr const char* name = "replica-ignore-disk-write-errors";
+  if (wanted == tolerates_disk_errors_ || (wanted && BriefSetting(api_, ctx_, name).value() != "no")) return;
+  tolerates_disk_errors_ = wanted;
+  const char* value = wanted ? "yes" : "no";
+  const Reply set(api_, api_.Call(ctx_, "CONFIG", "ccc", "SET", name, value));
+  log_.notice(std::string(name) + (wanted ? " is yes until this server can save again" : " is no again"));
 }
 
 }  // namespace vswim::module

@@ -13,6 +13,7 @@
 #include "module/replication/aof_marks.hpp"
 #include "module/replication/followers.hpp"
 #include "module/replication/histories.hpp"
+#include "module/replication/refusals.hpp"
 #include "module/server_api/api.hpp"
 #include "module/server_api/log.hpp"
 
@@ -78,8 +79,7 @@ class Engine {
   std::optional<std::uint64_t> unwritten_aof() const;
   std::string find_own_end() const;
   void note_name(const ReplicationInfo& info);
-  std::string refusal() const;
-  bool takes_clients() const;
+  void tolerate_disk_errors(bool wanted);
 
   const Api& api_;
   Ctx* ctx_;
@@ -95,7 +95,9 @@ class Engine {
   std::optional<ShardId> loaded_of_;
   // The modification time of a dump of unknown version, for as long as the data descends from it.
   std::int64_t unknown_dump_ms_ = 0;
+  Refusals refusals_{api_, ctx_};
   std::string refusal_;
+  bool refusal_of_replica_ = false, tolerates_disk_errors_ = false;
   Instant next_refusal_{};
   std::string own_end_;             // of the link to the primary
   std::vector<std::string> names_;  // as a primary, since it is one: of its history, the present one last

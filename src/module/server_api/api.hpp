@@ -249,6 +249,7 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
 
 #define VSWIM_API_OPTIONAL(X)                         \
   X(int, ExportSharedAPI, (Ctx*, const char*, void*)) \
+  X(int, UpdateRuntimeArgs, (Ctx*, String**, int))    \
   X(void*, RegisterClusterProvider, ())
 
 // Of a Call without "!".

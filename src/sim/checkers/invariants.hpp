@@ -52,6 +52,8 @@ constexpr Invariant invariants[] = {
     {"I26", "a primary whose lease has had no gap since it serves is not replaced as one that has left",
      "steady_primaries"},
     {"I27", "a primary does not withdraw from gossip a slot that its shard keeps", "kept_slots"},
+    {"I28", "after the status has said OK, every shard survives the loss of any one server",
+     "availability.cpp"},
     {"history", "answers, order and reads agree with the committed log, in real time", "history"},
     {"answers", "every proposal is answered once", "answers"},
     {"disk", "what a node writes can be read", "seat_files"},

@@ -324,8 +324,9 @@ TEST_CASE("a member that leaves gives its lease back and is not waited for") {
   world.propose(leader, {});
   CHECK(world.run_until([&] { return world.leader() && *world.leader() != leader && world.primary(); },
                         seconds(2)));
-  REQUIRE(released);
   CHECK((world.now() - started).ms() < 200);
+  REQUIRE(world.run_until([&] { return released.has_value(); }, milliseconds(200)));
+  CHECK(std::ranges::count(node.seat->status().configuration.voters, Role::data, &Voter::role) == 1);
   CHECK(world.broken() == "");
 }
 

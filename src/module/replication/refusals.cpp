@@ -1,0 +1,70 @@
+#include "module/replication/refusals.hpp"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "module/server_api/answer.hpp"
+#include "module/server_api/brief_setting.hpp"
+#include "module/server_api/numbers.hpp"
+
+namespace vswim::module {
+namespace {
+
+constexpr Duration recently = seconds(3);
+
+// The number in a field of INFO, also in one such as "errorstat_OOM:count=7". It is 0 if there is no such field.
+std::uint64_t info_number(const Api& api, Ctx* ctx, const char* section, const char* name) {
+  ServerInfo* info = api.GetServerInfo(ctx, section);
+  const char* field = api.ServerInfoGetFieldC(info, name);
+  const std::string_view value = field != nullptr ? field : "";
+  const auto number = leading_number<std::uint64_t>(value.substr(value.find('=') + 1));
+  api.FreeServerInfo(ctx, info);
+  return number;
+}
+
+}  // namespace
+
+std::string Refusals::of_primary(Instant now, std::uint32_t replicas) {
+  const bool lacks_memory = clients_lack_memory(now);
+  if (auto code = of_small_write(); !code.empty()) return code;
+  if (lacks_memory) return "OOM";
+  return takes_clients(replicas) ? "" : "MAXCLIENTS";
+}
+
+// The server looks at its disk before it looks at its role.
+std::string Refusals::of_replica() const { return of_small_write() == "MISCONF" ? "MISCONF" : ""; }
+
+// Valkey 8.0 gives no reply at all to a dry run that passes.
+std::string Refusals::of_small_write() const {
+  const Answer dry_run(api_, api_.Call(ctx_, "SET", "DMSEcc", "key", "value"));
+  const auto error = dry_run.error();
+  return std::string(error.substr(0, error.find(' ')));
+}
+
+// A request counts as used memory itself, so real writes are refused a little earlier than a dry run. Once clients have got that
+// error, it is taken to last until there is room again.
+bool Refusals::clients_lack_memory(Instant now) {
+  if (api_.GetUsedMemoryRatio() == 0) return false;  // There is no maxmemory.
+  const auto errors = info_number(api_, ctx_, "errorstats", "errorstat_OOM");
+  if (std::exchange(memory_errors_, errors) < errors) memory_error_at_ = now;
+  if (now < memory_error_at_ + recently) return true;
+  if (memory_error_at_ != Instant::long_ago() && is_nearly_full()) return true;
+  memory_error_at_ = Instant::long_ago();
+  return false;
+}
+
+bool Refusals::is_nearly_full() const {
+  constexpr double room_share = 0.05, room_bytes_max = 1 << 20;
+  const auto limit =
+      static_cast<double>(leading_number<std::uint64_t>(BriefSetting(api_, ctx_, "maxmemory").value()));
+  const double room = limit * (1 - static_cast<double>(api_.GetUsedMemoryRatio()));
+  return room < std::min(limit * room_share, room_bytes_max);
+}
+
+bool Refusals::takes_clients(std::uint32_t replicas) const {
+  const auto most = info_number(api_, ctx_, "clients", "maxclients");
+  return most == 0 || info_number(api_, ctx_, "clients", "connected_clients") + replicas < most;
+}
+
+}  // namespace vswim::module

@@ -1,0 +1,234 @@
+#!/usr/bin/python3
+"""Shutdowns, replacements, full disks and endless scripts do not stop a shard, and SWIM.STATUS says what clients get."""
+import json
+import shutil
+
+import pytest
+
+from harness import Cluster, RespError, check, equal, main, wait_until
+from sets import DataSet
+from test_newest_copy import DUMPS, shut_down, write
+
+pytestmark = pytest.mark.module_only("these are the module's own rules")
+
+
+def status(server):
+    return json.loads(server.call("SWIM.STATUS", "JSON"))
+
+
+def wait_verdict(server, verdict, cause=None):
+    def says():
+        told = status(server)
+        return told["verdict"] == verdict and (not cause or cause in [one["cause"] for one in told["findings"]]) and told
+
+    return wait_until(says, f"{server} says {verdict} {cause or ''}", 60)
+
+
+def ready_set(servers=3, arbiters=0, **options):
+    data = DataSet(servers, arbiters, **options).start()
+    write(data, "SET", "key", "value")
+    wait_verdict(data.primary(), "ok")
+    return data
+
+
+def still_serves(server):
+    """Also after a lease has had the time to run out."""
+    began = int(server.fields("INFO", "server")["uptime_in_seconds"])
+    wait_until(lambda: int(server.fields("INFO", "server")["uptime_in_seconds"]) > began + 2, "two leases have passed")
+    wait_until(lambda: server.call("APPEND", "key", ""), f"{server} serves")
+    equal(server.call("GET", "key"), "value", "the data")
+
+
+@pytest.mark.parametrize("order", ["rr", "pr", "rp", "pp", "rrrr", "prpr", "ar", "ra", "pa", "ap"])
+def test_the_last_server_serves_after_clean_shutdowns(order):
+    """Each letter stops a replica, the primary or the arbiter, as soon as the one before has ended."""
+    arbiters = order.count("a")
+    data = ready_set(len(order) + 1 - arbiters, arbiters)
+    for kind in order:
+        shut_down({"p": data.primary, "r": lambda: data.replicas()[0], "a": lambda: data.arbiters[0]}[kind]())
+    (last,) = data.running()
+    still_serves(last)
+
+
+def test_a_set_without_disks_survives_rolling_restarts():
+    data = ready_set()
+    for server in 2 * [*data.replicas(), data.primary()]:
+        shut_down(server)
+        shutil.rmtree(server.folder)
+        server.folder.mkdir()
+        data.start()
+        wait_verdict(server, "ok")
+    still_serves(data.primary())
+
+
+def test_a_server_that_is_replaced_under_its_announced_name_is_forgotten():
+    data = DataSet(3, 0)
+    for server in data.servers:
+        server.config["replica-announce-ip"] = f"pod-{server.name}"
+    primary, replaced = data.start().primary(), data.replicas()[0]
+    shut_down(replaced)
+    shutil.rmtree(replaced.folder)
+    replaced.folder.mkdir()
+    replaced.config["swim.bind"] = "127.0.0.2"
+    data.start()
+    wait_until(lambda: len(primary.call("SWIM.CLUSTER", "NODES").splitlines()) == 3, "the old one is forgotten", 90)
+
+
+def fill_disk(server):
+    """A dump cannot replace a folder."""
+    (server.folder / "dump.rdb").unlink(missing_ok=True)
+    (server.folder / "dump.rdb").mkdir()
+    wait_until(lambda: server.call("BGSAVE"), "a save begins")
+    wait_until(lambda: server.fields("INFO", "persistence")["rdb_last_bgsave_status"] == "err", "the save fails")
+
+
+@pytest.mark.also_on("8")
+def test_a_primary_that_cannot_save_hands_over_but_never_to_a_full_disk():
+    data = ready_set(2, 1, config=DUMPS)
+    first, (second,) = data.primary(), data.replicas()
+    fill_disk(first)
+    equal(data.primary(other_than=first), second, "the successor")
+    data.wait_whole()
+    write(data, "SET", "later", "value")
+    equal(first.call("GET", "later"), "value", "the former primary goes on as a replica")
+
+    fill_disk(second)
+    wait_verdict(first, "down", "writes-refused")
+    began = int(second.fields("INFO", "server")["uptime_in_seconds"])
+    wait_until(lambda: int(second.fields("INFO", "server")["uptime_in_seconds"]) > began + 3, "it has had time to hand over")
+    check("cannot save its data, so it asks" not in second.log(), "nobody is asked while all disks are full")
+
+    (first.folder / "dump.rdb").rmdir()
+    wait_until(lambda: first.call("SAVE"), "there is room again")
+    equal(data.primary(other_than=second), first, "the primary")
+    wait_until(lambda: first.call("CONFIG", "GET", "replica-ignore-disk-write-errors")[1] == "no", "the setting is as it was")
+    still_serves(first)
+
+
+@pytest.mark.busy
+@pytest.mark.parametrize("automatic", ["no", "yes"])
+def test_an_endless_script_is_reported_and_left_behind(automatic):
+    config = {"busy-reply-threshold": 100, "swim.core-stall-limit-ms": 3000, "swim.slow-script-failover": automatic}
+    data = ready_set(2, 1, config=config)
+    primary, (replica,) = data.primary(), data.replicas()
+    client = primary.connect()
+    client.send(["EVAL", "redis.call('SET', 'key', 'script') while true do end", 0])
+    if automatic == "no":
+        (finding,) = wait_verdict(replica, "down", "writes-refused")["findings"]
+        check("(BUSY)" in finding["text"], finding["text"])
+        command = finding["remedy"].split(f"-p {replica.port} ")[1]
+        equal(replica.call(*command.split()), "OK", command)
+    wait_until(lambda: replica.role() == "master", "the replica takes over", 60)
+    still_serves(replica)
+
+
+def test_status_is_not_ok_while_the_only_replica_cannot_log_in():
+    data = ready_set(2, 1)
+    primary, (replica,) = data.primary(), data.replicas()
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+    for server in data.all:
+        wait_verdict(server, "at-risk", "no-recent-copy")
+    wait_until(lambda: "no" in primary.fields("SWIM.CLUSTER", "INFO")["swim_automatic_failover"], "CLUSTER INFO agrees")
+    replica.call("CONFIG", "SET", "masterauth", "")
+    wait_verdict(primary, "ok")
+
+
+@pytest.mark.parametrize("setting", ["swim.min-sync-replicas", "min-replicas-to-write"])
+def test_status_is_not_ok_while_writes_need_every_replica(setting):
+    primary = ready_set(3).primary()
+    primary.call("CONFIG", "SET", setting, 2)
+    wait_verdict(primary, "at-risk", "no-spare-replica")
+    primary.call("CONFIG", "SET", setting, 1)
+    wait_verdict(primary, "ok")
+
+
+@pytest.mark.also_on("8")
+def test_status_is_not_ok_while_clients_are_refused_for_lack_of_memory():
+    data = ready_set(2, 1)
+    primary = data.primary()
+    primary.call("CONFIG", "SET", "maxmemory", int(primary.fields("INFO", "memory")["used_memory"]) + 500_000)
+    check("OOM" in str(primary.ask("SET", "large", "x" * 1_000_000)), "a write that a dry run does not foresee is refused")
+    check("(OOM)" in wait_verdict(primary, "down", "writes-refused")["findings"][0]["text"], "the cause")
+    primary.call("CONFIG", "SET", "maxmemory", "1gb")
+    wait_verdict(primary, "ok")
+
+
+def read_at_replica(server, key):
+    return server.connect().pipeline([["READONLY"], ["GET", key]])[1]
+
+
+def test_a_replica_in_its_first_sync_redirects_readers():
+    with Cluster(2).start() as cluster:
+        primary, replica = cluster
+        cluster.create_small([primary], [])
+        primary.call("SET", "key", "value")
+        primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 600)
+        wait_until(lambda: replica.call("CLUSTER", "REPLICATE", primary.id()), "REPLICATE is accepted")
+        wait_until(lambda: primary.replication()["connected_slaves"] == "1", "the replica waits for its sync")
+        check("MOVED" in str(read_at_replica(replica, "key")), "a reader is sent to the primary")
+        primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+        wait_until(lambda: read_at_replica(replica, "key") == "value", "the replica answers")
+
+
+def test_a_replica_of_a_set_refuses_readers_before_its_first_sync():
+    data = ready_set(2, 1)
+    primary, (replica,) = data.primary(), data.replicas()
+    primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 600)
+    replica.kill()
+    (replica.folder / "dump.rdb").unlink(missing_ok=True)
+    replica.start()
+    wait_until(lambda: primary.replication().get("slave0", "").count("wait_bgsave"), "the replica waits for its sync")
+    check("MASTERDOWN" in str(replica.ask("GET", "key")), "a reader is refused")
+
+
+def test_a_replica_that_is_cut_off_serves_reads_if_that_is_allowed():
+    with Cluster(3, config={"cluster-allow-reads-when-down": "yes"}).start() as cluster:
+        primary, replica, witness = cluster
+        cluster.create_small([primary], [(replica, primary)])
+        primary.call("SET", "key", "value")
+        cluster.wait_replicated()
+        for server in primary, witness:
+            server.stop()
+        wait_until(lambda: replica.fields("INFO", "swim")["swim_lease_left_ms"] == "0", "its lease has ended")
+        client = replica.connect()
+        client.call("READONLY")
+        equal([client.call("GET", "key") for _ in range(3)], ["value"] * 3, "reads on one connection")
+
+
+def test_a_lone_substitute_refuses_clients_until_it_hears_the_other_shards():
+    with Cluster(4, config={"swim.serve-without-majority": "yes"}).start() as cluster:
+        primary, other, replica, witness = cluster
+        cluster.create_small([primary, other], [(replica, primary)])
+        primary.call("SET", "b", "value")
+        cluster.wait_replicated()
+        for server in primary, other, witness:
+            server.stop()
+        wait_until(lambda: replica.role() == "master", "the replica substitutes", 60)
+        wait_until(lambda: "primary of shard" in replica.log().rpartition("founds a shard")[2], "it has its lease")
+        for _ in range(50):
+            check(isinstance(replica.ask("GET", "b"), RespError), "cluster-require-full-coverage holds")
+        other.cont()
+        wait_until(lambda: replica.call("GET", "b") == "value", "it serves", 60)
+
+
+@pytest.mark.parametrize("restarted", [False, True])
+def test_a_takeover_keeps_cluster_enable(restarted):
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, config=DUMPS, of=cluster.servers).start()
+        write(data, "SET", "key", "value")
+        primary, survivor = data.primary(), data.replicas()[0]
+        primary.call("CLUSTER", "ENABLE")
+        wait_until(lambda: "MOVED" in str(survivor.ask("GET", "key")), "the replica knows that it is in a cluster")
+        survivor.call("SAVE")
+        wait_until(lambda: b":cluster-enabled" in (survivor.folder / "nodes.conf.swim").read_bytes(), "it has saved the gossip")
+        cluster.kill([server for server in cluster if restarted or server is not survivor])
+        if restarted:
+            survivor.start()
+        wait_until(lambda: survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), "TAKEOVER is accepted")
+        wait_until(lambda: survivor.call("SET", "key", "new"), "the survivor serves")
+        check("CROSSSLOT" in str(survivor.ask("MSET", "a", 1, "b", 2)), "it is still a cluster")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,174 @@
+#!/usr/bin/python3
+"""An old copy is recognized as old, whatever its offset, and whatever was done to its files or settings."""
+import shutil
+
+import pytest
+
+from harness import Cluster, check, equal, main, new_folder, wait_until
+from resp import slot_of
+from sentinels import plain_pair
+from sets import DataSet
+from test_newest_copy import APPEND_ONLY, DUMPS, dropped, fail_over, shut_down, write
+
+pytestmark = pytest.mark.module_only("natively, a primary that restarts overwrites its replicas")
+
+
+def break_link(primary, replica):
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+
+
+def serves(data, key, value):
+    wait_until(lambda: data.primary().call("GET", key) is not None, f"the primary has {key}")
+    equal(data.primary().call("GET", key), value, key)
+
+
+def test_a_shutdown_does_not_hand_over_to_a_replica_of_an_earlier_history():
+    data = DataSet(2, 1, config=APPEND_ONLY).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old" * 10_000)  # The primary's offset starts again below this one.
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    break_link(primary, replica)
+    primary.kill()
+    primary.start()
+    wait_until(lambda: primary.call("SET", "key", "new"), "the primary serves again")
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "no")
+    shut_down(primary)
+    check("handing primaryship" not in primary.log(), "it has not handed over")
+
+
+@pytest.mark.also_on("8")
+def test_the_backlog_does_not_expire():
+    data = DataSet(2, 1, config=DUMPS | {"repl-backlog-ttl": 1}).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    break_link(primary, replica)
+    wait_until(lambda: int(replica.replication()["master_link_down_since_seconds"]) > 3, "the link has been down for a while")
+    primary.call("SET", "key", "new")
+    shut_down(primary)
+    replica.stop()
+    primary.start()
+    equal(primary.replication()["repl_backlog_active"], "1", "its dump names a history")
+
+
+def test_an_append_only_file_that_was_switched_off_for_a_moment_gives_way():
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=APPEND_ONLY, of=cluster.servers).start()
+        primary, (replica,) = data.primary(), data.replicas()
+        write(data, "SET", "key", "old")
+        cluster.wait_on_disk()
+        wait_until(lambda: primary.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "no rewrite runs")
+        settings = [("rdb-key-save-delay", 600_000_000), ("appendonly", "no"), ("appendonly", "yes")]
+        equal(primary.connect().pipeline([["CONFIG", "SET", *setting] for setting in settings]), ["OK"] * 3, "off and on")
+        client = primary.connect(60)
+        equal(client.pipeline([["SET", "key", "new"], ["WAITAOF", 0, 1, 0]])[1][1], 1, "the replica's file has the write")
+        primary.kill_children()
+        cluster.kill()
+        cluster.start()
+        serves(data, "key", "new")
+
+
+def test_a_primary_that_saved_to_another_file_waits_for_confirmed_writes():
+    data = DataSet(2, 1, config=DUMPS | {"swim.min-sync-replicas": 1, "enable-protected-configs": "yes"}).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    primary.call("SAVE")
+    primary.call("CONFIG", "SET", "dbfilename", "other.rdb")
+    write(data, "SET", "key", "new")
+    for server in replica, primary:
+        shut_down(server)
+    primary.start()
+    wait_until(lambda: "may have writes that were confirmed" in primary.log(), "the primary waits")
+    replica.start()
+    serves(data, "key", "new")
+
+
+def test_an_append_only_file_in_a_former_folder_gives_way():
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=APPEND_ONLY | {"enable-protected-configs": "yes"}, of=cluster.servers).start()
+        primary = data.primary()
+        write(data, "SET", "key", "old")
+        cluster.wait_on_disk()
+        primary.call("CONFIG", "SET", "dir", new_folder())
+        primary.call("BGREWRITEAOF")
+        cluster.wait_on_disk()
+        equal(primary.connect(60).pipeline([["SET", "key", "new"], ["WAITAOF", 0, 1, 0]])[1][1], 1, "the replica's file has it")
+        cluster.kill()
+        cluster.start()
+        serves(data, "key", "new")
+
+
+@pytest.mark.also_on("8")
+def test_a_new_set_confirms_writes_before_its_first_ping():
+    data = DataSet(2, 1, config={"swim.min-sync-replicas": 1, "repl-ping-replica-period": 3600, "repl-timeout": 7200}).start()
+    write(data, "SET", "key", "value")
+
+
+def test_a_backup_from_before_a_takeover_is_restored_on_a_replica():
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, config=DUMPS, of=cluster.servers).start()
+        write(data, "SET", "key", "saved")
+        holder, (heir, _) = data.primary(), data.replicas()
+        holder.call("SAVE")
+        backup = shutil.copy(holder.folder / "dump.rdb", cluster.folder)
+        fail_over(data, heir)
+        cluster.kill([server for server in cluster if server is not heir])
+        wait_until(lambda: heir.call("SWIM.CLUSTER", "FAILOVER", "TAKEOVER"), "TAKEOVER is accepted")
+        wait_until(lambda: heir.call("SET", "key", "later"), "the heir serves")
+        data.start()
+        cluster.kill()
+        for server in cluster:
+            (server.folder / "dump.rdb").unlink(missing_ok=True)
+        shutil.copy(backup, holder.folder)
+        cluster.start()
+        serves(data, "key", "saved")
+
+
+def test_keys_that_are_loaded_after_their_slot_has_moved_are_reported():
+    with Cluster(2).start() as cluster:
+        source, target = cluster
+        cluster.create_small([source, target], [])
+        source.call("SET", "b", "value")
+        source.call("SAVE")
+        source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of("b"), slot_of("b"), "NODE", target.id())
+        wait_until(lambda: target.call("GET", "b") and source.call("DBSIZE") == 0, "the slot has moved")
+        equal(dropped(source), [], "reports after a migration")
+        cluster.kill()
+        cluster.start()
+        (event,) = wait_until(lambda: dropped(source), "the source reports the key")
+        equal((event["keys"], event["slots"]), (1, str(slot_of("b"))), "what it has deleted")
+
+
+@pytest.mark.also_on("8")
+def test_a_set_forms_around_the_newest_dump_of_one_history():
+    data = DataSet(3, 0)
+    primary, _ = plain_pair({"repl-diskless-sync-delay": 0})
+    for value, server in zip(("oldest", "newest", "newest"), data.servers):
+        primary.call("SET", "key", value)
+        primary.call("SAVE")
+        shutil.copy(primary.folder / "dump.rdb", server.folder)
+    data.servers[0].config["replica-priority"] = 1
+    equal(data.start().primary(), data.servers[2], "the first primary")
+    equal([server.call("GET", "key") for server in data.servers], ["newest"] * 3, "the copies")
+
+
+def test_a_set_that_has_lost_all_state_files_forms_around_the_latest_term():
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, of=cluster.servers).start()
+        write(data, "SET", "key", "old")
+        for server in cluster:
+            server.call("SAVE")
+        fail_over(data, data.replicas()[0])
+        write(data, "SET", "key", "new")
+        newest = data.replicas()[0]
+        newest.call("SAVE")
+        cluster.kill()
+        for server in cluster:
+            (server.folder / "nodes.conf.swim").unlink()
+        equal(data.start().primary(), newest, "the first primary")
+        equal([server.call("GET", "key") for server in cluster], ["new"] * 3, "the copies")
+
+
+if __name__ == "__main__":
+    main()
