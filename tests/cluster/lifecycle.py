@@ -32,7 +32,7 @@ from tiers import PRESENT
 SLOTS = (1000, 7000, 10000, 15000)
 RECOVERY_LIMIT_S = 40
 OK_LIMIT_S = 6
-REMEDY_LIMIT_S, REMEDIES_MAX = 10, 4
+REMEDY_LIMIT_S, REMEDIES_MAX = 10, 8
 
 
 def happens(condition, limit_s):
@@ -183,7 +183,7 @@ class Run:
         """The clients have stopped, so the oracle does not see what such a command discards."""
         status = self.status()
         for server in self.operator.running():
-            if command := re.search(rf"valkey-cli -h {server.host} -p {server.port} ([A-Z][A-Z.0-9 ]*)", status):
+            if command := re.search(rf"valkey-cli -h {server.host} -p {server.port} ([^;(\n]+)", status):
                 self.events.append((now(), f"{command[1]} ({server}): {attempt(server, *command[1].split())}"))
                 break
         return happens(self.all_are_served, REMEDY_LIMIT_S)

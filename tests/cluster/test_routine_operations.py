@@ -2,10 +2,11 @@
 """Shutdowns, replacements, full disks and endless scripts do not stop a shard, and SWIM.STATUS says what clients get."""
 import json
 import shutil
+import sys
 
 import pytest
 
-from harness import Cluster, RespError, check, equal, main, wait_until
+from harness import Cluster, RespError, Server, Writer, check, equal, main, wait_until
 from sets import DataSet
 from test_newest_copy import DUMPS, shut_down, write
 
@@ -59,6 +60,25 @@ def test_a_set_without_disks_survives_rolling_restarts():
         data.start()
         wait_verdict(server, "ok")
     still_serves(data.primary())
+
+
+@pytest.mark.parametrize("leave", [shut_down, Server.kill])
+def test_confirmed_writes_do_not_wait_for_a_replica_that_has_ended(leave):
+    """The lease is longer than the client waits."""
+    data = DataSet(3, 0, config={"swim.min-sync-replicas": 1, "swim.lease-ttl-ms": 10_000}).start()
+    write(data, "SET", "key", "old")
+    primary, (replica, _) = data.primary(), data.replicas()
+    wait_until(lambda: primary.fields("SWIM.CLUSTER", "INFO")["swim_in_sync_replicas"] == "2", "both replicas are listed")
+    writer = Writer([primary.address], confirm_every=sys.maxsize, pace_s=0.002, timeout_s=8)
+    writer.client.refresh = lambda: None
+    writer.start()
+    began = int(primary.fields("INFO", "server")["uptime_in_seconds"])
+    wait_until(lambda: int(primary.fields("INFO", "server")["uptime_in_seconds"]) > began + 10, "it has written for a lease")
+    leave(replica)
+    before = writer.writes
+    wait_until(lambda: writer.writes > before + 100, "writes go on")
+    writer.stop()
+    equal(writer.outages, [], "writes that timed out")
 
 
 def test_a_server_that_is_replaced_under_its_announced_name_is_forgotten():

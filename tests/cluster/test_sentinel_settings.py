@@ -58,6 +58,23 @@ def test_a_name_with_three_addresses_counts_as_three_seeds():
     data.start()
 
 
+@pytest.mark.namespaces
+def test_a_stale_answer_of_the_name_service_is_not_kept():
+    """The second server is told nothing, so they meet only if the first one asks again."""
+    folder, port = new_folder(), take_port()
+    (folder / "hosts").write_text("127.0.0.9 pod.test\n")
+    first, second = Server(folder, "s0", port, config={"swim.seeds": f"pod.test:{port}"}), Server(folder, "s1", port)
+    first.host, second.host = "127.0.0.2", "127.0.0.3"
+    first.config["swim.slots"] = second.config["swim.slots"] = "no"
+    with_hosts_file(first, folder / "hosts")
+    first.start()
+    second.start()
+    began = int(first.fields("INFO", "server")["uptime_in_seconds"])
+    wait_until(lambda: int(first.fields("INFO", "server")["uptime_in_seconds"]) > began + 1, "it has looked the name up")
+    (folder / "hosts").write_text(f"{second.host} pod.test\n")
+    wait_until(lambda: len(first.call("SWIM.CLUSTER", "NODES").splitlines()) == 2, "they meet before the routine lookup", 20)
+
+
 def test_mistakes_in_the_configuration_are_named():
     server = Server(new_folder(), "s", config={"swim.slots": "no", "swim.sentinel-password": "word # the old one"})
     server.config["swim.seeds"] = [f"{server.host}:{server.port}", f"{server.host}:{server.bus_port}"]

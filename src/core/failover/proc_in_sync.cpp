@@ -22,6 +22,9 @@ bool can_keep(const Machine& m, const NodeId& node) {
   return m.is_peer(node) && (info == nullptr || !info->no_failover);
 }
 
+// What is known of a replica outlives it for a moment.
+bool may_be_listed(const Machine& m, const NodeId& node) { return can_keep(m, node) && !m.is_gone(node); }
+
 bool is_named(const Machine& m, const NodeId& node) {
   return m.log.in_sync() && m.log.in_sync()->value.nodes.contains(node);
 }
@@ -65,7 +68,7 @@ std::set<NodeId> wanted_list(Machine& m) {
   // What is confirmed stands still while the list is paused: who comes back has more than that.
   const auto all = std::max({*s.began_at, s.confirmed, is_paused(m) ? s.lately : 0});
   for (const auto& [node, offset] : s.have) {
-    if (!named.contains(node) && can_keep(m, node) && offset >= all) wanted.insert(node);
+    if (!named.contains(node) && may_be_listed(m, node) && offset >= all) wanted.insert(node);
   }
   return wanted;
 }
@@ -83,7 +86,7 @@ void let_join(Machine& m, const std::set<NodeId>& wanted) {
   if (m.now < s.joining_until + m.settings.lease_ttl * pause_between_joins) return;
   for (const auto& [node, offset] : s.have) {
     const bool follows = s.lately > 0 && offset >= s.lately;
-    if (follows && can_keep(m, node) && !wanted.contains(node)) s.joining.insert(node);
+    if (follows && may_be_listed(m, node) && !wanted.contains(node)) s.joining.insert(node);
   }
   if (!s.joining.empty()) s.joining_until = m.now + m.settings.lease_ttl;
 }

@@ -46,6 +46,13 @@ std::string start_again(const std::string& nodes) {
   return "start " + nodes + " again (if it runs, its log says what keeps it out; if it hangs, end it first)";
 }
 
+// Slots that lose their last server belong to nobody, and the status then says how to give them away.
+std::string or_forget(const Cluster& cluster, const Node& lost) {
+  return "; only if " + lost.address + " is lost for good with its data: " +
+         at(contact(cluster),
+            (cluster.slotless ? "SWIM.CLUSTER FORGET " : "CLUSTER FORGET ") + lost.id.hex());
+}
+
 std::string why_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   const auto gone = list(finding.nodes),
@@ -162,9 +169,11 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   }
   if (finding.nodes.empty()) return "look at the logs of its servers";
   const auto* primary = shard.primary();
+  const bool all_failed = finding.nodes.size() == shard.nodes.size();
+  const auto last_resort = all_failed ? or_forget(cluster, *finding.nodes.back()) : "";
   if (finding.nodes.size() == 1 || primary == nullptr || !primary->failed())
-    return start_again(list(finding.nodes, " or ")) + ": nobody else has this data";
-  return start_again(primary->address) + ", which has the newest data, and then the others";
+    return start_again(list(finding.nodes, " or ")) + ": nobody else has this data" + last_resort;
+  return start_again(primary->address) + ", which has the newest data, and then the others" + last_resort;
 }
 
 constexpr const char* vote_moves =
@@ -378,7 +387,9 @@ std::string remedy(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::unowned) return remedy_of_unowned(cluster);
   if (finding.cause == Cause::cut_off)
     return "ask another one: " + at(*finding.nodes.front(), "SWIM.STATUS") +
-           "; if that one is well, the log of this one says what keeps it out; if it is down, start it again";
+           "; if that one is well, the log of this one says what keeps it out; if it is down, start it "
+           "again" +
+           or_forget(cluster, *finding.nodes.front());
   if (finding.cause == Cause::no_tcp || finding.cause == Cause::no_udp) return open_ports(finding);
   if (finding.level == Level::down) return remedy_of_down(cluster, finding);
   if (finding.cause == Cause::all_together) return remedy_of_place(cluster, finding);
