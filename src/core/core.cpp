@@ -108,6 +108,7 @@ void step(Machine& m) {
   step_graceful_end(m);
   step_replica_links(m);
   step_in_sync(m);
+  note_missed_writes(m);
   step_outside(m);
   if (flushes_wait(m) != m.table.flushes_wait) m.dirty = true;
   if (m.dirty) rebuild(m);

@@ -5,6 +5,7 @@
 
 #include "base/mutation.hpp"
 #include "core/failover/in_sync.hpp"
+#include "core/failover/missed_writes.hpp"
 #include "core/set/set.hpp"
 
 namespace vswim::core {
@@ -60,6 +61,7 @@ bool LogView::apply(const contract::ShardLogUpdated& update) {
     formation_.reset();
     in_sync_.reset();
     went_on_empty_.reset();
+    served_ = {};
     moving_keys_.reset();
     outside_.reset();
     primaryship_.reset();
@@ -95,6 +97,10 @@ bool LogView::apply_register(const contract::Register& reg) {
   if (reg.key == empty_key) {
     went_on_empty_.reset();
     if (reg.value) went_on_empty_ = parse_version(*reg.value).value_or(DataVersion{});
+    return true;
+  }
+  if (reg.key == served_key) {
+    served_ = parse_version(reg.value.value_or("")).value_or(DataVersion{});
     return true;
   }
   if (reg.key == moving_keys_key) {

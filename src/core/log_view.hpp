@@ -83,6 +83,8 @@ class LogView {
   // The shard went on without data after a restart, and nobody has written since. The value is the version of the empty file that
   // its primary had loaded, which is unknown if there was none.
   const std::optional<DataVersion>& went_on_empty() const { return went_on_empty_; }
+  // A version that a primary reached while a replica was down (failover/missed_writes.hpp); it may be unknown.
+  const DataVersion& served() const { return served_; }
   // Which keys MIGRATE moved last, or was about to (slots/moving_keys.hpp).
   const std::optional<Logged<MovingKeys>>& moving_keys() const { return moving_keys_; }
   // Slots that come, or came, from a primary of another cluster.
@@ -105,6 +107,7 @@ class LogView {
   std::uint64_t settled_ = 0;
   std::map<std::string, contract::Revision> registers_;
   std::optional<DataVersion> went_on_empty_;
+  DataVersion served_;
   std::map<JobId, Logged<ExportRegister>> exports_;
   std::map<JobId, Logged<ImportRegister>> imports_;
   std::optional<Logged<FormationWord>> formation_;

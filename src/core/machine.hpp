@@ -20,6 +20,7 @@
 #include "core/data/data_copy.hpp"
 #include "core/failover/failover_state.hpp"
 #include "core/failover/in_sync.hpp"
+#include "core/failover/missed_writes.hpp"
 #include "core/formation/formation.hpp"
 #include "core/log_view.hpp"
 #include "core/migration/migrations.hpp"
@@ -53,6 +54,8 @@ struct EngineState {
   EngineReport report;
   Instant reported_at{};
   std::optional<Instant> link_lost_at;  // of a replica, to its primary
+  Instant stuck_since =
+      Instant::never();  // of a replica that receives nothing, although its primary has more
   bool known = false;
   std::uint64_t reports = 0;  // so many came
   std::optional<KnowHistory> told;
@@ -105,13 +108,14 @@ struct ShardLife {
   HandOverState hand_over;      // proc_hand_over.cpp
   ManualState manual;           // proc_manual_failover.cpp
   SubstituteState substitute;   // proc_substitute.cpp
-  FailingDiskState failing_disk;  // proc_failing_disk.cpp
-  InSyncState in_sync;            // proc_in_sync.cpp, replica_links.cpp
-  KeptState kept;                 // the same
-  ReplicaLinks links;             // replica_links.cpp
-  Heritage heritage;              // proc_engine.cpp
-  ReplicaMoveState replica_move;  // proc_replica_migration.cpp
-  bool left_behind = false;       // proc_own_move.cpp: it could not follow its primary elsewhere
+  FailingDiskState failing_disk;    // proc_failing_disk.cpp
+  MissedWritesState missed_writes;  // missed_writes.cpp
+  InSyncState in_sync;              // proc_in_sync.cpp, replica_links.cpp
+  KeptState kept;                   // the same
+  ReplicaLinks links;               // replica_links.cpp
+  Heritage heritage;                // proc_engine.cpp
+  ReplicaMoveState replica_move;    // proc_replica_migration.cpp
+  bool left_behind = false;         // proc_own_move.cpp: it could not follow its primary elsewhere
   Instant emptied_since = Instant::long_ago();  // proc_emptied_shard.cpp: long ago: it has slots
   FormationState formation;                     // formation/
   SetState set;                                 // set/
@@ -350,6 +354,7 @@ void step_failing_disk(Machine& m);
 // ---- proc_manual_failover.cpp ----
 Reply start_manual_failover(Machine& m, bool force, bool takeover);
 void on_hand_over_offer(Machine& m, const NodeId& from, const HandOverOffer& offer);
+void on_busy_primary(Machine& m, const NodeId& primary);
 void on_failover_wish(Machine& m, const NodeId& from, const FailoverWish& wish);
 void step_manual_failover(Machine& m);
 void expect_promotion(Machine& m);

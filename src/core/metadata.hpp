@@ -45,7 +45,7 @@ struct NodeInfo {
   bool compares_versions = false;  // It understands the DataVersion in messages.
   bool slotless = false;           // its clients know nothing of slots (set/set.hpp)
   bool arbiter = false;
-  std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has formed
+  std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has its place
   bool brings_functions = false;      // into a set that forms
   DataVersion brought{};              // of a set's server: the version of the files that it has loaded, and
   ShardId brought_from{};             // whose they are, if that is known

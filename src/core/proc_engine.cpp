@@ -39,6 +39,11 @@ void take_up_primaryship(Machine& m) {
                                 ", config epoch " + std::to_string(m.epochs.own));
 }
 
+bool is_behind_primary(const Machine& m, const EngineReport& report) {
+  const auto told = m.is_replica_role() ? m.view.offset(m.log.primaryship()->node) : std::nullopt;
+  return told && told->history == report.history && told->offset > report.offset;
+}
+
 // The link to a primary may still be up when the log names the next one.
 std::uint64_t reign_of_data(const Machine& m) {
   const auto& named = m.log.primaryship();
@@ -213,6 +218,8 @@ void on_report(Machine& m, const EngineReport& report) {
   if (!e.known || e.report.is_replica != report.is_replica) m.dirty = true;
   if (e.report.loading != report.loading) m.dirty = true;
   if (e.report.origin != report.origin || e.report.refusal != report.refusal) m.unpublished = true;
+  const bool is_stuck = report.offset == e.report.offset && is_behind_primary(m, report);
+  e.stuck_since = is_stuck ? std::min(e.stuck_since, m.now) : Instant::never();
   e.report = report;
   m.copy.on_report(
       report, report.loaded_of && m.takeovers.lineage.descends_from(m.view.own_shard(), *report.loaded_of));

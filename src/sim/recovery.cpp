@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/hash.hpp"
+#include "core/failover/missed_writes.hpp"
 #include "core/slots/slots.hpp"
 
 namespace vswim::sim {
@@ -98,6 +99,13 @@ bool majority_of(const shard_log::Configuration& configuration, const std::set<V
   return voters == 0 || (reached >= voters / 2 + 1 && leaders > 0);
 }
 
+bool has_missed_writes(const Node& node, const core::EngineReport& report) {
+  const auto served = node.shard_registers().find(std::string(core::served_key));
+  if (!node.engine().as_loaded() || served == node.shard_registers().end()) return false;
+  const auto version = core::parse_version(served->second.value.value_or(""));
+  return version && supersedes(*version, report.loaded);
+}
+
 bool leads_among(const shard_log::Configuration& configuration, const std::set<VoterUuid>& seats) {
   return std::ranges::any_of(configuration.voters, [&](const auto& voter) {
     return voter.role == shard_log::Role::data && seats.contains(voter.uuid);
@@ -157,7 +165,7 @@ bool Recovery::holds_data(const Nodes& nodes, const ShardId& shard) {
     const auto report = node.engine().report(cluster_->now());
     const bool barred = report.down_since_ms > static_cast<std::uint64_t>(validity_limit.ms()) ||
                         (report.is_replica && cluster_->oracle().was_away(index, shard)) ||
-                        awaits_confirmed(nodes, index);
+                        awaits_confirmed(nodes, index) || has_missed_writes(node, report);
     const bool ran = report.is_replica || report.offset > 0 || node.core().routing().primary_here;
     return ((node.engine().synced() && ran) || node.engine().as_loaded()) && report.keys > 0 && !barred;
   });

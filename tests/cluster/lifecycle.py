@@ -10,6 +10,7 @@ may not fail every time.
 import argparse
 import contextlib
 import itertools
+import json
 import pathlib
 import random
 import re
@@ -137,8 +138,9 @@ class Run:
                 return
             time.sleep(min(0.2, max(end - now(), 0)))
 
-    def status(self):
-        return "\n".join(next(filter(None, (attempt(server, "SWIM.STATUS") for server in self.operator.running())), []))
+    def status(self, *form):
+        told = next(filter(None, (attempt(server, "SWIM.STATUS", *form) for server in self.operator.running())), "")
+        return told if isinstance(told, str) else "\n".join(told)
 
     def all_are_served(self):
         primaries = [server for server in self.operator.running() if is_primary(server)]
@@ -181,11 +183,11 @@ class Run:
 
     def follow_advice(self):
         """The clients have stopped, so the oracle does not see what such a command discards."""
-        status = self.status()
+        findings = json.loads(self.status("JSON") or "{}").get("findings", [])
+        remedies = "\n".join(finding["remedy"] for finding in findings if finding["level"] == "down")
         for server in self.operator.running():
-            if command := re.search(rf"valkey-cli -h {server.host} -p {server.port} ([^;(\n]+)", status):
-                self.events.append((now(), f"{command[1]} ({server}): {attempt(server, *command[1].split())}"))
-                break
+            for command in re.findall(rf"valkey-cli -h {server.host} -p {server.port} ([^;(\n]+)", remedies):
+                self.events.append((now(), f"{command} ({server}): {attempt(server, *command.split())}"))
         return happens(self.all_are_served, REMEDY_LIMIT_S)
 
     def judge(self):

@@ -2,11 +2,14 @@
 """Shutdowns, replacements, full disks and endless scripts do not stop a shard, and SWIM.STATUS says what clients get."""
 import json
 import shutil
+import subprocess
 import sys
 
 import pytest
 
 from harness import Cluster, RespError, Server, Writer, check, equal, main, wait_until
+from network import Network
+from sentinels import NAME, ask
 from sets import DataSet
 from test_newest_copy import DUMPS, shut_down, write
 
@@ -23,6 +26,12 @@ def wait_verdict(server, verdict, cause=None):
         return told["verdict"] == verdict and (not cause or cause in [one["cause"] for one in told["findings"]]) and told
 
     return wait_until(says, f"{server} says {verdict} {cause or ''}", 60)
+
+
+def follow(finding, server):
+    """Runs the last command that the remedy has for this server."""
+    command = finding["remedy"].rpartition(f"-p {server.port} ")[2]
+    equal(server.call(*command.split()), "OK", command)
 
 
 def ready_set(servers=3, arbiters=0, **options):
@@ -51,15 +60,41 @@ def test_the_last_server_serves_after_clean_shutdowns(order):
     still_serves(last)
 
 
-def test_a_set_without_disks_survives_rolling_restarts():
-    data = ready_set()
-    for server in 2 * [*data.replicas(), data.primary()]:
+def empty_folder(server):
+    shutil.rmtree(server.folder)
+    server.folder.mkdir()
+
+
+@pytest.mark.parametrize("seeds", [3, 1])
+def test_a_set_without_disks_survives_rolling_restarts(seeds):
+    data = DataSet(3, 0)
+    for server in data.all:
+        server.config["swim.seeds"] = ",".join(f"{seed.host}:{seed.port}" for seed in data.all[:seeds])
+    write(data.start(), "SET", "key", "value")
+    for server in 2 * data.all:
+        wait_verdict(data.primary(), "ok")
         shut_down(server)
-        shutil.rmtree(server.folder)
-        server.folder.mkdir()
-        data.start()
-        wait_verdict(server, "ok")
+        empty_folder(server)
+        server.start()
+        wait_until(lambda: server.call("GET", "key") == "value", f"{server} has the data", 60)
     still_serves(data.primary())
+
+
+def test_a_set_whose_disks_are_all_lost_begins_anew():
+    data = ready_set()
+    arbiter = Server(data.folder, "arbiter", config=data.config | {"swim.arbiter": "yes"}).start()  # It remembers the set.
+    wait_until(lambda: len(arbiter.call("SWIM.CLUSTER", "NODES").splitlines()) == 4, "the arbiter has joined")
+    for server in data.all:
+        server.kill_keeper()
+        server.stop()
+    for server in data.all:
+        server.kill()
+        empty_folder(server)
+        server.start()
+        server.call("CLUSTER", "MEET", arbiter.host, arbiter.port)
+    wait_until(lambda: any(server.ask("SET", "key", "value") == "OK" for server in data.all), "the set serves", 90)
+    wait_verdict(data.primary(), "ok")
+    wait_until(lambda: len(arbiter.call("SWIM.CLUSTER", "NODES").splitlines()) == 4, "the former servers are forgotten")
 
 
 @pytest.mark.parametrize("leave", [shut_down, Server.kill])
@@ -87,8 +122,7 @@ def test_a_server_that_is_replaced_under_its_announced_name_is_forgotten():
         server.config["replica-announce-ip"] = f"pod-{server.name}"
     primary, replaced = data.start().primary(), data.replicas()[0]
     shut_down(replaced)
-    shutil.rmtree(replaced.folder)
-    replaced.folder.mkdir()
+    empty_folder(replaced)
     replaced.config["swim.bind"] = "127.0.0.2"
     data.start()
     wait_until(lambda: len(primary.call("SWIM.CLUSTER", "NODES").splitlines()) == 3, "the old one is forgotten", 90)
@@ -126,18 +160,21 @@ def test_a_primary_that_cannot_save_hands_over_but_never_to_a_full_disk():
 
 
 @pytest.mark.busy
-@pytest.mark.parametrize("automatic", ["no", "yes"])
-def test_an_endless_script_is_reported_and_left_behind(automatic):
+@pytest.mark.parametrize("way", ["remedy", "sentinel", "setting"])
+def test_an_endless_script_is_reported_and_left_behind(way):
+    automatic = "yes" if way == "setting" else "no"
     config = {"busy-reply-threshold": 100, "swim.core-stall-limit-ms": 3000, "swim.slow-script-failover": automatic}
-    data = ready_set(2, 1, config=config)
+    data = ready_set(2, 1, config=config, sentinels=True)
     primary, (replica,) = data.primary(), data.replicas()
     client = primary.connect()
     client.send(["EVAL", "redis.call('SET', 'key', 'script') while true do end", 0])
     if automatic == "no":
         (finding,) = wait_verdict(replica, "down", "writes-refused")["findings"]
         check("(BUSY)" in finding["text"], finding["text"])
-        command = finding["remedy"].split(f"-p {replica.port} ")[1]
-        equal(replica.call(*command.split()), "OK", command)
+    if way == "remedy":
+        follow(finding, replica)
+    if way == "sentinel":
+        equal(ask(replica.sentinel_port, "FAILOVER", NAME), "OK", "SENTINEL FAILOVER")
     wait_until(lambda: replica.role() == "master", "the replica takes over", 60)
     still_serves(replica)
 
@@ -172,6 +209,65 @@ def test_status_is_not_ok_while_clients_are_refused_for_lack_of_memory():
     check("(OOM)" in wait_verdict(primary, "down", "writes-refused")["findings"][0]["text"], "the cause")
     primary.call("CONFIG", "SET", "maxmemory", "1gb")
     wait_verdict(primary, "ok")
+
+
+def test_status_is_not_ok_while_a_replica_could_not_take_writes():
+    data = ready_set(2, 1, config=DUMPS | {"replica-ignore-disk-write-errors": "yes"})
+    primary, (replica,) = data.primary(), data.replicas()
+    replica.call("CONFIG", "SET", "maxmemory", "100kb")
+    check("(OOM)" in wait_verdict(primary, "at-risk", "replica-refuses")["findings"][0]["text"], "its memory is full")
+    replica.call("CONFIG", "SET", "maxmemory", 0)
+    wait_verdict(primary, "ok")
+    fill_disk(replica)
+    check("(MISCONF)" in wait_verdict(primary, "at-risk", "replica-refuses")["findings"][0]["text"], "its disk is full")
+
+
+@pytest.mark.namespaces
+def test_status_is_not_ok_while_the_only_replica_receives_nothing():
+    with Network(3, trace=False) as network:
+        data = DataSet(2, 1, of=network.servers).start()
+        write(data, "SET", "key", "old")
+        primary, (replica,) = data.primary(), data.replicas()
+        wait_verdict(primary, "ok")
+        rules = f"table ip lost {{ chain in {{ type filter hook input priority 0; tcp sport {primary.port} drop; }}; }}"
+        subprocess.run([*replica.inside, "nft", "-f", "-"], input=rules, text=True, check=True)
+        primary.call("SET", "key", "new")
+        wait_verdict(primary, "at-risk", "no-recent-copy")
+        equal(replica.replication()["master_link_status"], "up", "what the server itself believes")
+
+
+def test_status_names_replicas_that_are_shut_down():
+    data = ready_set()
+    for replica in data.replicas():
+        shut_down(replica)
+    wait_verdict(data.primary(), "at-risk", "replicas-failed")
+
+
+def test_the_remedies_for_priority_zero_work():
+    data = ready_set(2, 1)
+    primary, (replica,) = data.primary(), data.replicas()
+    replica.call("CONFIG", "SET", "replica-priority", 0)
+    follow(wait_verdict(primary, "at-risk", "no-failover")["findings"][0], replica)
+    wait_verdict(primary, "ok")
+
+    replica.call("CONFIG", "SET", "replica-priority", 0)
+    wait_verdict(primary, "at-risk", "no-failover")
+    shut_down(primary)
+    primary.start()
+    follow(wait_verdict(primary, "down", "not-serving")["findings"][0], replica)
+    still_serves(replica)
+
+
+def test_status_names_takeover_when_the_only_voter_is_down():
+    data = ready_set(2, 1, config=DUMPS)
+    primary, (replica,) = data.primary(), data.replicas()
+    shut_down(replica)
+    wait_until(lambda: [v["role"] for v in status(primary)["shards"][0]["voters"]] == ["data", "learner"], "it votes alone")
+    shut_down(primary)
+    replica.start()
+    wait_verdict(data.arbiters[0], "down", "no-majority")
+    follow(wait_verdict(replica, "down", "no-majority")["findings"][0], replica)
+    still_serves(replica)
 
 
 def read_at_replica(server, key):

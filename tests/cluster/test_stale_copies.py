@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness import Cluster, check, equal, main, new_folder, wait_until
+from harness import Cluster, Server, check, equal, main, new_folder, wait_until
 from resp import slot_of
 from sentinels import plain_pair
 from sets import DataSet
@@ -37,6 +37,25 @@ def test_a_shutdown_does_not_hand_over_to_a_replica_of_an_earlier_history():
     check("handing primaryship" not in primary.log(), "it has not handed over")
 
 
+@pytest.mark.parametrize("files, leave", [(DUMPS, shut_down), (APPEND_ONLY, Server.kill)], ids=["shut_down", "killed"])
+def test_a_replica_that_was_down_during_writes_waits_for_its_primary(files, leave):
+    data = DataSet(2, 1, config=files).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    wait_until(lambda: replica.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "no rewrite runs")
+    shut_down(replica)
+    wait_until(lambda: "fail" in primary.call("SWIM.CLUSTER", "NODES"), "the primary misses it")
+    primary.call("SET", "key", "new")
+    if leave is not shut_down:
+        wait_until(lambda: b"served" in (primary.folder / "nodes.conf.swim").read_bytes(), "the log has the primary's version")
+    leave(primary)
+    replica.start()
+    wait_until(lambda: "if it is lost for good" in str(replica.call("SWIM.STATUS")), "the status says that it waits", 60)
+    wait_until(lambda: "it was away while the lost primary served" in replica.log(), "its log says why")
+    primary.start()
+    serves(data, "key", "new")
+
+
 @pytest.mark.also_on("8")
 def test_the_backlog_does_not_expire():
     data = DataSet(2, 1, config=DUMPS | {"repl-backlog-ttl": 1}).start()
@@ -55,7 +74,7 @@ def test_the_backlog_does_not_expire():
 def test_an_append_only_file_that_was_switched_off_for_a_moment_gives_way():
     with Cluster(3) as cluster:
         data = DataSet(2, 1, config=APPEND_ONLY, of=cluster.servers).start()
-        primary, (replica,) = data.primary(), data.replicas()
+        primary = data.primary()
         write(data, "SET", "key", "old")
         cluster.wait_on_disk()
         wait_until(lambda: primary.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "no rewrite runs")

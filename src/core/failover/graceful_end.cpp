@@ -29,6 +29,7 @@ void finish(Machine& m) {
 }
 
 void release(Machine& m) {
+  note_missed_writes(m);
   m.end.phase = Phase::releasing;
   stop_serving(m);
   m.end.release = order(m, contract::ReleaseLease{}, [](Machine& machine, const auto&) {

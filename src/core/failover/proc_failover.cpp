@@ -209,7 +209,7 @@ void advise_rank(Machine& m) {
   // A server that has started as a primary is likely to resume, so it should not be the last to lead the log.
   const bool is_ready = m.copy.grade() == CopyGrade::replicated || !m.engine.report.is_replica;
   if (m.primary_here) {
-    rank = 0;
+    rank = holds_writes_to_end(m) ? 1 : 0;  // One that is about to end must not become the only voter.
   } else if (why_not_stand(m.engine.report, is_ready, m.settings).empty()) {
     std::vector<Candidate> others;
     for (const auto& peer : m.view.members_of(m.view.own_shard())) {

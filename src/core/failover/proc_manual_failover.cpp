@@ -148,8 +148,15 @@ Reply start_manual_failover(Machine& m, bool force, bool takeover) {
 }
 
 void on_failover_wish(Machine& m, const NodeId& from, const FailoverWish& wish) {
-  if (m.view.member(from) != nullptr && wish.shard == m.view.own_shard() && m.manual.phase == Phase::idle)
-    start_manual_failover(m, false, false);
+  if (m.view.member(from) == nullptr || wish.shard != m.view.own_shard() || m.manual.phase != Phase::idle)
+    return;
+  start_manual_failover(m, false, false);
+  if (m.manual.phase == Phase::asking) status::ask_for_facts(m, m.manual.primary);
+}
+
+// It cannot hand over, and SENTINEL FAILOVER is how people get past an endless script.
+void on_busy_primary(Machine& m, const NodeId& primary) {
+  if (m.manual.phase == Phase::asking && m.manual.primary == primary) start_manual_failover(m, true, false);
 }
 
 void on_hand_over_offer(Machine& m, const NodeId& from, const HandOverOffer& offer) {

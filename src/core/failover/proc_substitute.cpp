@@ -30,11 +30,6 @@ auto rank_as_substitute(std::uint64_t fitness, const DataVersion& version, std::
                     version.term == 0 ? 0 : version.offset, fitness, offset);
 }
 
-void ask(Machine& m, const NodeId& node) {
-  m.operate(
-      contract::SendToCore{node, status::encode_status(status::Question{status::of_a_substitute, false})});
-}
-
 bool has_live_member(const Machine& m, const ShardId& shard) {
   return std::ranges::any_of(m.view.members_of(shard),
                              [&](const NodeId& node) { return m.view.is_alive(node); });
@@ -99,7 +94,8 @@ void ask_stronger_kin(Machine& m) {
   auto& s = m.substitute;
   s.asked_kin = first_of(m, Kin::ancestor, has_live_primary);
   if (!s.asked_kin) s.asked_kin = first_of(m, Kin::better_rival, has_live_primary);
-  if (s.asked_kin && m.every(ask_interval * 2, s.next_ask_of_kin)) ask(m, *m.view.primary_of(*s.asked_kin));
+  if (s.asked_kin && m.every(ask_interval * 2, s.next_ask_of_kin))
+    status::ask_for_facts(m, *m.view.primary_of(*s.asked_kin));
 }
 
 // Their claims may be the higher ones, and would lead clients astray for as long as one of their servers is known.
@@ -150,7 +146,7 @@ void ask_a_few_strangers(Machine& m) {
   }
   for (std::size_t i = 0; i < std::min(asked_max, strangers.size()); ++i) {
     std::swap(strangers[i], strangers[i + m.rng.below(strangers.size() - i)]);
-    ask(m, strangers[i]);
+    status::ask_for_facts(m, strangers[i]);
   }
 }
 
@@ -166,7 +162,7 @@ void call_the_roll(Machine& m) {
   if (unheard.empty() || !m.every(withdraw_interval, m.takeovers.next_roll_call)) return;
   for (const auto& shard : unheard) {
     const auto primary = m.view.primary_of(shard);
-    if (primary && m.view.is_alive(*primary)) ask(m, *primary);
+    if (primary && m.view.is_alive(*primary)) status::ask_for_facts(m, *primary);
   }
 }
 
@@ -187,11 +183,11 @@ void substitute(Machine& m) {
   if (s.round++ == 0) s.is_needless = s.is_heard = false;
   ask_a_few_strangers(m);
   for (const auto& node : m.view.members_of(m.view.own_shard())) {
-    if (node != m.view.self()) ask(m, node);
+    if (node != m.view.self()) status::ask_for_facts(m, node);
   }
   for (const auto& [shard, kin] : m.takeovers.lineage.kin_of(m.view.own_shard())) {
     const auto founder = kin == Kin::descendant ? m.view.primary_of(shard) : std::nullopt;
-    if (founder) ask(m, *founder);
+    if (founder) status::ask_for_facts(m, *founder);
   }
   if (const auto node = other_primary(m)) m.send(*node, OffsetQuestion{m.view.own_shard()});
 }

@@ -40,7 +40,7 @@ CopyGrade grade_needed(const Machine& m) {
   return lost != Instant::never() && m.now >= lost + return_time ? CopyGrade::file : CopyGrade::replicated;
 }
 
-bool was_away(const Machine& m) { return m.copy.was_away(m.settings.lease_ttl * 2); }
+bool was_away(const Machine& m) { return m.copy.was_away(m.settings.lease_ttl * 2) || has_missed_writes(m); }
 
 // The primary went on for a while without this replica, so its files are probably newer. It gets time to come back with them.
 bool awaits_newer_primary(const Machine& m) {
@@ -67,7 +67,8 @@ std::string why_copy_does_not_count(const Machine& m) {
 }
 
 bool has_usable_file(const Machine& m) {
-  return why_not_stand(m.engine.report, m.copy.grade() == CopyGrade::file, m.settings).empty();
+  return why_not_stand(m.engine.report, m.copy.grade() == CopyGrade::file && !was_away(m), m.settings)
+      .empty();
 }
 
 }  // namespace

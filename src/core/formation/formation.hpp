@@ -15,6 +15,7 @@
 #include "base/time.hpp"
 #include "contract/types.hpp"
 #include "core/core_messages.hpp"
+#include "core/formation/places.hpp"
 
 namespace vswim::core {
 
@@ -59,6 +60,8 @@ void on_withdrawn(Machine& m, const NodeId& from, const Withdrawn& answer);
 // What this shard tells the others by gossip; absent: nothing.
 std::optional<std::string> dealt_text(const Machine& m);
 
+std::vector<PlacedServer> servers_here(const Machine& m);
+
 // ---- proc_vacancies.cpp: a free server becomes a replica where one is missing ----
 void fill_vacancy(Machine& m);
 void on_vacancy_consent(Machine& m, const NodeId& from, const MoveConsent& consent);
@@ -70,12 +73,15 @@ bool give_slots_away(Machine& m);
 
 // ---- proc_replaced.cpp: servers whose place another one has ----
 void forget_replaced(Machine& m);
+// A set whose servers have all lost their disks begins anew with those that have taken their places.
+void renew_lost_set(Machine& m);
 // Another server that has the place of one that is lost for good.
 std::optional<NodeId> successor_of(const Machine& m, const contract::Member& gone);
 
 // ---- proc_formation.cpp ----
 // To join one of these, by their bus addresses; none: the seeds.
 void look_at(Machine& m, std::vector<Address> servers);
+bool acts_for_cluster(const Machine& m);  // The primary of the first slot does what one does for all.
 bool forms_itself(const Machine& m);
 // Alone in its shard, without slots and keys: can be anything yet. A set may begin with keys.
 bool is_free(const Machine& m);

@@ -52,14 +52,6 @@ const Dealt* dealt(const Machine& m) {
 }
 bool asks(const Machine& m) { return granted(m) != nullptr && granted(m)->dealer == m.view.own_shard(); }
 
-std::vector<PlacedServer> servers_here(const Machine& m) {
-  std::vector<PlacedServer> servers;
-  for (const auto& [id, member] : m.view.members()) {
-    if (member.health == contract::Health::ok) servers.push_back(placed(m, member));
-  }
-  return servers;
-}
-
 void note_servers(Machine& m, std::size_t here) {
   auto& told = m.formation.told_of;
   if (told == here) return;
@@ -109,6 +101,14 @@ std::vector<ShardId> dealt_by_dealer(const Machine& m) {
 }
 
 }  // namespace
+
+std::vector<PlacedServer> servers_here(const Machine& m) {
+  std::vector<PlacedServer> servers;
+  for (const auto& [id, member] : m.view.members()) {
+    if (member.health == contract::Health::ok) servers.push_back(placed(m, member));
+  }
+  return servers;
+}
 
 bool has_enough_grants(const Machine& m) {
   return asks(m) && m.formation.number == m.log.formation()->revision.minor &&

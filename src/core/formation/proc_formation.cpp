@@ -23,7 +23,15 @@ void look_for_others(Machine& m) {
   if (!deals && m.rng.chance(look_ppm)) look_at(m, {});
 }
 
+// A server that has lost its disk finds nobody if it is its own only seed, and would form another cluster with the next such one.
+void invite_seeds(Machine& m) {
+  if (acts_for_cluster(m) && !m.formation.gone_since.empty() && !in_flight(m, m.formation.look))
+    m.formation.look = order(m, contract::JoinCluster{{}, {}, false}, {});
+}
+
 }  // namespace
+
+bool acts_for_cluster(const Machine& m) { return m.primary_here && m.owner_of(0) == m.view.own_shard(); }
 
 void look_at(Machine& m, std::vector<Address> servers) {
   if (in_flight(m, m.formation.look)) return;
@@ -66,15 +74,17 @@ void step_formation(Machine& m) {
   finish_dealing(m);
   if (!forms_itself(m)) return;
   forget_replaced(m);
+  invite_seeds(m);
   if (!m.table.slotless) step_rebalance(m);
   if (!is_free(m)) return;
+  m.unpublished |= m.table.slotless;  // whether it brings keys
   if (!cluster_has_slots(m)) {
-    m.unpublished |= m.table.slotless;  // whether it brings keys
     step_dealing(m);
     look_for_others(m);
   } else {
     take_dealt_slots(m);
     fill_vacancy(m);
+    if (m.table.slotless) renew_lost_set(m);
   }
 }
 

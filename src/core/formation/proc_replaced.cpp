@@ -37,11 +37,10 @@ bool others_have_its_data(const Machine& m, const contract::Member& gone) {
   });
 }
 
-// One does it for all: the primary of the first slot.
-bool forgets_for_all(const Machine& m) {
-  const auto owner = m.table.owner.front();
-  return m.primary_here && owner != RoutingTable::unowned &&
-         m.table.routes[owner].shard == m.view.own_shard();
+bool is_replaced(const Machine& m, const NodeId& node) {
+  const auto gone = m.formation.gone_since.find(node);
+  return gone != m.formation.gone_since.end() && m.now >= gone->second + gone_for &&
+         successor_of(m, *m.view.member(node));
 }
 
 }  // namespace
@@ -69,11 +68,11 @@ void forget_replaced(Machine& m) {
     gone[id] = known == since.end() ? m.now : known->second;
   }
   since = std::move(gone);
-  if (!forgets_for_all(m)) return;
+  if (!acts_for_cluster(m)) return;
   for (auto& [id, gone_at] : since) {
-    const auto& member = *m.view.member(id);
-    const bool needless = is_arbiter(m, id) || others_have_its_data(m, member);
-    if (m.now < gone_at + gone_for || !needless || !successor_of(m, member)) continue;
+    const bool needless =
+        m.table.slotless || is_arbiter(m, id) || others_have_its_data(m, *m.view.member(id));
+    if (!needless || !is_replaced(m, id)) continue;
     gone_at = m.now;  // tried again after as long
     m.note(NoteLevel::notice,
            m.name_of(id) + " has lost its disk, and another server is in its place: forgotten");
@@ -83,6 +82,20 @@ void forget_replaced(Machine& m) {
               },
               {});
   }
+}
+
+void renew_lost_set(Machine& m) {
+  constexpr Duration job_limit = seconds(10);
+  const auto shard = m.owner_of(0);
+  const auto replaced = [&](const NodeId& node) { return is_replaced(m, node); };
+  if (!shard || !std::ranges::all_of(m.view.members_of(*shard), replaced)) return;
+  const auto founders = founders_of_set(m, servers_here(m));
+  if (founders.empty() || std::ranges::min(founders, {}, &PlacedServer::id).id != m.view.self()) return;
+  m.note(NoteLevel::warning,
+         "all servers of the set have lost their disks: it begins anew with this server's data");
+  SlotJob job;
+  job.add.set();
+  change_slots(m, std::move(job), job_limit);
 }
 
 }  // namespace vswim::core

@@ -79,8 +79,8 @@ bool is_finding_place(const Machine& m) {
 }
 
 std::optional<bool> brings_keys(const Machine& m) {
-  if (!set_forms_itself(m) || !m.engine.known || m.engine.report.loading || cluster_has_slots(m))
-    return std::nullopt;
+  const bool has_place = m.log.slots().owns_any() || (cluster_has_slots(m) && !m.only_member());
+  if (!set_forms_itself(m) || !m.engine.known || m.engine.report.loading || has_place) return std::nullopt;
   return m.engine.report.keys > 0;
 }
 

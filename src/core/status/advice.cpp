@@ -53,6 +53,11 @@ std::string or_forget(const Cluster& cluster, const Node& lost) {
             (cluster.slotless ? "SWIM.CLUSTER FORGET " : "CLUSTER FORGET ") + lost.id.hex());
 }
 
+std::string why_no_failover(const Cluster& cluster) {
+  return std::string(cluster.slotless ? "replica-priority 0 or " : "") +
+         "cluster-replica-no-failover keeps its replica from taking over";
+}
+
 std::string why_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   const auto gone = list(finding.nodes),
@@ -65,8 +70,7 @@ std::string why_down(const Cluster& cluster, const Finding& finding) {
       return "most of its voters do not answer" + (missing.empty() ? "" : " (" + missing + ")");
     }
     case Cause::no_replica: return gone + is + " and has no replica";
-    case Cause::no_failover:
-      return gone + is + ", and cluster-replica-no-failover keeps its replica from taking over";
+    case Cause::no_failover: return gone + is + ", and " + why_no_failover(cluster);
     case Cause::no_recent_copy:
       return gone + is + ", and no replica has a copy that is recent enough to take over";
     case Cause::no_primary: return gone + is;
@@ -82,7 +86,7 @@ std::string why_at_risk(const Cluster& cluster, const Finding& finding) {
   switch (finding.cause) {
     case Cause::no_replica: return "it has no replica";
     case Cause::replicas_failed: return "its replica " + list(replicas(shard, false)) + " is down or cut off";
-    case Cause::no_failover: return "cluster-replica-no-failover keeps its replica from taking over";
+    case Cause::no_failover: return why_no_failover(cluster);
     case Cause::no_recent_copy: return "no replica has a copy that is recent enough";
     case Cause::no_witness: return "no server of another shard has a vote in its place";
     default: {
@@ -121,8 +125,7 @@ std::string why_refused(const Node& primary) {
                       : primary.address + " answers " + code;
 }
 
-std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding) {
-  const auto& primary = *finding.shards.front()->primary();
+std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding, const Node& primary) {
   const auto& code = primary.facts->refusal;
   if (code == "OOM")
     return "allow it more: " + at(primary, "CONFIG SET maxmemory <bytes>") +
@@ -149,6 +152,25 @@ std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding) {
          ", or go on without: " + at(primary, setting);
 }
 
+// Another server runs at its address: what was there does not come back.
+bool is_replaced(const Cluster& cluster, const Node& node) {
+  return std::ranges::any_of(cluster.shards, [&](const Shard& shard) {
+    return std::ranges::any_of(shard.nodes, [&](const Node& other) {
+      return &other != &node && other.facts && other.address == node.address;
+    });
+  });
+}
+
+std::string remedy_of_idle_primary(const Shard& shard) {
+  auto others = replicas(shard, true);
+  std::erase_if(others, [](const Node* node) { return node->facts->keys == 0; });
+  if (shard.primary()->facts->keys > 0 || others.empty() || !std::ranges::all_of(others, &Node::no_failover))
+    return "wait if it has just started; its log says what it waits for";
+  const auto* best = std::ranges::max(others, {}, [](const Node* node) { return node->facts->offset; });
+  return "it has come back empty, and no replica may take over by itself: " +
+         at(*best, "CLUSTER FAILOVER FORCE");
+}
+
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   if (const auto waiting = waiting_of(cluster, finding)) {
@@ -163,13 +185,19 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   }
   switch (finding.cause) {
     case Cause::failing_over: return "takes about a second: look again";
-    case Cause::writes_refused: return remedy_of_refusal(cluster, finding);
-    case Cause::not_serving: return "wait if it has just started; its log says what it waits for";
+    case Cause::writes_refused: return remedy_of_refusal(cluster, finding, *shard.primary());
+    case Cause::not_serving: return remedy_of_idle_primary(shard);
     default: break;
   }
   if (finding.nodes.empty()) return "look at the logs of its servers";
   const auto* primary = shard.primary();
   const bool all_failed = finding.nodes.size() == shard.nodes.size();
+  const auto replaced = [&](const Node* node) { return is_replaced(cluster, *node); };
+  if (all_failed && std::ranges::all_of(finding.nodes, replaced)) {
+    return std::string("they have lost their state files, and other servers run in their places") +
+           (cluster.slotless ? ". The set begins anew with those after 30 s"
+                             : or_forget(cluster, *finding.nodes.back()));
+  }
   const auto last_resort = all_failed ? or_forget(cluster, *finding.nodes.back()) : "";
   if (finding.nodes.size() == 1 || primary == nullptr || !primary->failed())
     return start_again(list(finding.nodes, " or ")) + ": nobody else has this data" + last_resort;
@@ -183,15 +211,6 @@ bool others_are_there(const Cluster& cluster, const Shard& shard) {
   return std::ranges::any_of(cluster.shards, [&](const Shard& other) {
     return &other != &shard &&
            std::ranges::any_of(other.nodes, [](const Node& node) { return node.facts.has_value(); });
-  });
-}
-
-// Another server runs at its address: what was there does not come back.
-bool is_replaced(const Cluster& cluster, const Node& node) {
-  return std::ranges::any_of(cluster.shards, [&](const Shard& shard) {
-    return std::ranges::any_of(shard.nodes, [&](const Node& other) {
-      return &other != &node && other.facts && other.address == node.address;
-    });
   });
 }
 
@@ -221,7 +240,10 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
              "min-replicas-to-write 0";
     case Cause::replicas_failed: return remedy_of_lost_replicas(cluster, shard);
     case Cause::no_failover:
-      return at(*replicas(shard, true).front(), "CONFIG SET cluster-replica-no-failover no");
+      return at(*replicas(shard, true).front(), std::string("CONFIG SET ") +
+                                                    (cluster.slotless ? "replica-priority 100 " : "") +
+                                                    "cluster-replica-no-failover no");
+    case Cause::replica_refuses: return remedy_of_refusal(cluster, finding, *finding.nodes.front());
     case Cause::no_recent_copy:
       if (replicas(shard, true).empty()) return remedy_of_lost_replicas(cluster, shard);
       return "wait for the sync of " + list(replicas(shard, true)) +
@@ -272,11 +294,21 @@ std::string remedy_of_none(const Cluster& cluster) {
          node.address + " <host:port of one of its servers>)";
 }
 
+const Node& set_founder(const Cluster& cluster) {
+  for (const auto& shard : cluster.shards) {
+    if (shard.has_primary && shard.primary()->facts && !shard.primary()->arbiter) return *shard.primary();
+  }
+  return contact(cluster);
+}
+
 // Where their keys are; the others to the shard that has least.
 std::string remedy_of_unowned(const Cluster& cluster) {
   if (cluster.slotless) {
-    if (cluster.set_waits.empty())
-      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing";
+    if (cluster.set_waits.empty()) {
+      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if all of its former "
+             "servers are forgotten, begin anew: " +
+             add_slots(set_founder(cluster), cluster.unowned());
+    }
     return cluster.set_waits +
            ". To begin at once with the data of one server, say CLUSTER ADDSLOTSRANGE 0 16383 to it";
   }
@@ -377,6 +409,9 @@ std::string what(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::silent)
     return list(finding.nodes) + " did not answer: what " + shard_name(cluster, shard) +
            " would survive is unsure";
+  if (finding.cause == Cause::replica_refuses)
+    return shard_name(cluster, shard) + " may refuse writes after a failover: its replica " +
+           why_refused(*finding.nodes.front());
   const auto risk = list(finding.nodes, " or ") + " must not fail, or " + shard_name(cluster, shard);
   if (finding.cause == Cause::no_spare_replica)
     return risk + " refuses writes: it needs every replica that is in sync";

@@ -103,6 +103,8 @@ std::string address_of(const Machine& m, const NodeId& node) {
 }
 
 Facts own_facts(const Machine& m) {
+  constexpr Duration stuck_limit =
+      seconds(2);  // The server gives up on a silent link only after repl-timeout.
   const auto& report = m.engine.report;
   const Instant lease_until = m.lease_now();
   const bool leased = m.now < lease_until;
@@ -112,12 +114,14 @@ Facts own_facts(const Machine& m) {
   facts.lease_ms = leased ? static_cast<std::uint64_t>((lease_until - m.now).ms()) : 0;
   facts.serves = m.primary_here && leased;
   facts.refuses_writes = m.primary_here && m.confirmations != nullptr && m.confirmations->refuses;
+  const Instant leaseless = m.substitute.leaseless_since;
+  facts.stalled = leaseless != Instant::never() && m.now > leaseless + time_for_a_majority(m) * 3;
+  if (m.primary_here || report.is_replica) facts.refusal = report.refusal;
   if (m.primary_here) {
-    facts.refusal = report.refusal;
     facts.replicas_needed = m.settings.replicas_needed;
     facts.outage = name_of(outage_after_own_loss(m));
   }
-  facts.in_sync = report.is_replica && report.link_up;
+  facts.in_sync = report.is_replica && report.link_up && m.now - stuck_limit < m.engine.stuck_since;
   facts.loading = report.loading;
   facts.syncing = report.sync_in_progress;
   facts.leads = provider_field(m, "swim_shard_leader") == m.view.self().hex();
@@ -154,7 +158,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
   cluster.clear_bus = m.settings.clear_bus;
   cluster.asked = asked;
   cluster.slotless = m.table.slotless;
-  cluster.set_waits = m.set.told;
+  if (!cluster_has_slots(m)) cluster.set_waits = m.set.told;
   cluster.warnings = m.settings.warnings;
   const auto known = m.view.members().size();
   cluster.learning = known > 1 && m.now < m.status.settled_at;

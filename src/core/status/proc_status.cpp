@@ -158,8 +158,10 @@ void on_message(Machine& m, const NodeId& from, const Message& message) {
                         },
                         [&](const Answer& answer) {
                           const auto* facts = std::get_if<Facts>(&answer.told);
-                          if (facts != nullptr && answer.number == of_a_substitute)
+                          if (facts != nullptr && answer.number == of_a_server) {
+                            if (facts->refusal == "BUSY") on_busy_primary(m, from);
                             return on_substitute_answer(m, from, *facts);
+                          }
                           auto& asking = facts != nullptr ? m.status.facts_asked : m.status.events_asked;
                           if (answer.number != asking.number || asking.lacking.erase(from) == 0) return;
                           if (facts != nullptr) {
@@ -170,6 +172,10 @@ void on_message(Machine& m, const NodeId& from, const Message& message) {
                           }
                         }},
              message);
+}
+
+void ask_for_facts(Machine& m, const NodeId& node) {
+  m.operate(contract::SendToCore{node, encode_status(Question{of_a_server, false})});
 }
 
 std::optional<contract::SendToCore> busy_answer(const Machine& m, Instant now,

@@ -90,6 +90,7 @@ void status_command(Machine& m, const Invocation& call);
 void events_command(Machine& m, const Invocation& call);
 void on_message(Machine& m, const NodeId& from, const Message& message);
 void step_asking(Machine& m);
+void ask_for_facts(Machine& m, const NodeId& node);  // for this server's own use
 // The answer of a node that runs a slow script, if this is a question for its status.
 std::optional<contract::SendToCore> busy_answer(const Machine& m, Instant now,
                                                 const contract::ReceivedFromCore& received);

@@ -20,14 +20,12 @@ struct Flag {
   std::string_view name;
   bool Facts::*value;
 };
-constexpr std::array flags = {Flag{"serves", &Facts::serves},
-                              Flag{"in-sync", &Facts::in_sync},
-                              Flag{"loading", &Facts::loading},
-                              Flag{"syncing", &Facts::syncing},
-                              Flag{"leads", &Facts::leads},
-                              Flag{"majority", &Facts::majority},
-                              Flag{"refuses-writes", &Facts::refuses_writes},
-                              Flag{"gives-way", &Facts::gives_way}};
+constexpr std::array flags = {
+    Flag{"serves", &Facts::serves},      Flag{"in-sync", &Facts::in_sync},
+    Flag{"loading", &Facts::loading},    Flag{"syncing", &Facts::syncing},
+    Flag{"stalled", &Facts::stalled},    Flag{"leads", &Facts::leads},
+    Flag{"majority", &Facts::majority},  Flag{"refuses-writes", &Facts::refuses_writes},
+    Flag{"gives-way", &Facts::gives_way}};
 
 template <class Items, class Text>
 std::string joined(const Items& items, char separator, const Text& text) {

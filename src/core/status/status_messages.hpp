@@ -15,7 +15,7 @@
 
 namespace vswim::core::status {
 
-constexpr std::uint64_t of_a_substitute = 0;  // the number of questions that no client has asked
+constexpr std::uint64_t of_a_server = 0;  // the number of questions that no client has asked
 
 struct Question {
   std::uint64_t number = 0;

@@ -11,11 +11,11 @@ namespace vswim::core::status {
 
 namespace {
 
-constexpr std::array causes = {"none",         "no-majority",    "no-replica",      "replicas-failed",
-                               "no-failover",  "no-recent-copy", "no-witness",      "too-few-voters",
-                               "all-together", "failing-over",   "no-primary",      "not-serving",
-                               "silent",       "unowned",        "writes-refused",  "cut-off",
-                               "no-tcp",       "no-udp",         "no-spare-replica"};  // Cause
+constexpr std::array causes = {
+    "none",           "no-majority", "no-replica",     "replicas-failed",  "no-failover",
+    "no-recent-copy", "no-witness",  "too-few-voters", "all-together",     "failing-over",
+    "no-primary",     "not-serving", "silent",         "unowned",          "writes-refused",
+    "cut-off",        "no-tcp",      "no-udp",         "no-spare-replica", "replica-refuses"};  // Cause
 
 struct Votes {
   std::size_t all = 0, left = 0;  // of the shard's log
@@ -77,13 +77,18 @@ std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
     const bool voters_left =
         votes_without(*word, [&](const NodeId& id) { return !cluster.hears(id); }).majority();
     finding.cause = voters_left && !word->leads ? Cause::failing_over : Cause::no_majority;
-  } else if (primary->facts && !primary->facts->serves) {
+  } else if (primary->facts && !primary->facts->serves && primary->facts->refusal != "BUSY") {
     finding.cause = Cause::not_serving;
   } else if (primary->facts && (primary->facts->refuses_writes || !primary->facts->refusal.empty())) {
     finding.cause = Cause::writes_refused;
   } else {
     return std::nullopt;
   }
+  // Its list of voters may be one that the others have replaced since.
+  const bool may_fail_over = finding.cause == Cause::failing_over || finding.cause == Cause::no_recent_copy ||
+                             finding.cause == Cause::no_failover;
+  if (may_fail_over && word != nullptr && word->stalled && !word->majority)
+    finding.cause = Cause::no_majority;
   for (const auto& node : shard.nodes) {
     if (node.failed()) finding.nodes.push_back(&node);
   }
@@ -117,6 +122,10 @@ void add_risks(const Cluster& cluster, const Shard& shard, std::vector<Finding>&
     by_cause[Cause::no_spare_replica] = std::move(needed);
   for (auto& [cause, nodes] : by_cause)
     findings.push_back({Level::risk, cause, {&shard}, std::move(nodes), {}});
+  for (const auto& node : shard.nodes) {
+    if (&node != primary && !node.no_failover && node.facts && !node.facts->refusal.empty())
+      findings.push_back({Level::risk, Cause::replica_refuses, {&shard}, {&node}, {}});
+  }
 }
 
 // Servers that fail together. A shard that cannot lose any one of its nodes is not told of once more.
@@ -258,7 +267,8 @@ Cause outage_without(const Shard& shard, const std::function<bool(const NodeId&)
     // A replica that has no link to a serving primary would take over without the latest writes.
     const bool misses_writes = serves && node.facts && !node.facts->in_sync;
     const bool recent = contains(word->heirs, node.id) && !misses_writes;
-    replicas.push_back({node.failed(), lost(node.id), node.no_failover, recent});
+    const bool is_down = node.failed() || (!node.facts && node.health != contract::Health::ok);
+    replicas.push_back({is_down, lost(node.id), node.no_failover, recent});
   }
   if (const auto cause = why_no_heir(std::move(replicas)); cause != Cause::none) return cause;
   if (votes.majority() && votes.leader_left)

@@ -31,6 +31,7 @@ enum class Cause : std::uint8_t {
   no_tcp,   // a node is reached by the other protocol only
   no_udp,
   no_spare_replica,  // The primary needs every replica in order to accept writes.
+  replica_refuses,   // It would refuse writes after a failover.
 };
 
 const char* name_of(Cause cause);  // as JSON and other nodes are told

@@ -89,6 +89,10 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
     default: break;
   }
   if (nodes.empty() || waiting.survivor == nullptr) return std::nullopt;
+  // FORCE is refused at a replica that has never had the data.
+  const auto& has = *waiting.survivor->facts;
+  if (finding.cause != Cause::not_serving && has.keys == 0 && !has.version.known())
+    waiting.command = "CLUSTER FAILOVER TAKEOVER";
   waiting.lost_bytes = 0;
   for (const auto* node : nodes) {
     const auto& awaited = waiting.awaited.emplace_back(last_seen(shard, *node));

@@ -32,8 +32,12 @@ std::string Refusals::of_primary(Instant now, std::uint32_t replicas) {
   return takes_clients(replicas) ? "" : "MAXCLIENTS";
 }
 
-// The server looks at its disk before it looks at its role.
-std::string Refusals::of_replica() const { return of_small_write() == "MISCONF" ? "MISCONF" : ""; }
+// The server looks at its disk before it looks at its role. A replica takes in more than its maxmemory.
+std::string Refusals::of_replica() const {
+  if (of_small_write() == "MISCONF") return "MISCONF";
+  const bool is_full = api_.GetUsedMemoryRatio() > 1;
+  return is_full && BriefSetting(api_, ctx_, "maxmemory-policy").value() == "noeviction" ? "OOM" : "";
+}
 
 // Valkey 8.0 gives no reply at all to a dry run that passes.
 std::string Refusals::of_small_write() const {

@@ -15,7 +15,7 @@ class Refusals {
 
   // The code of the error, such as "OOM", or an empty string. `replicas`: so many of its connections are those of replicas.
   std::string of_primary(Instant now, std::uint32_t replicas);
-  std::string of_replica() const;  // "MISCONF" if it cannot save, and otherwise an empty string
+  std::string of_replica() const;  // what it would refuse writes with as a primary
 
  private:
   std::string of_small_write() const;
