@@ -91,7 +91,7 @@ Reply outlive_the_others(Machine& m) {
   const bool primary = m.log.primaryship() || (meta != nullptr && meta->primary == m.view.self());
   const auto reason = m.engine.report.loading ? "the data set is still being loaded"
                       : primary               ? std::string()
-                                              : why_not_force(m);
+                                              : why_not_take_over(m);
   if (!reason.empty()) return Reply::error("ERR this node cannot become primary: " + reason);
   if (m.end.phase != EndState::Phase::idle) return Reply::error("ERR this node is shutting down");
   end(m);

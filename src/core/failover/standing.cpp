@@ -22,11 +22,17 @@ bool left_alone(const Machine& m) {
   return named && named->node != m.view.self() && !m.is_peer(named->node) && m.only_member();
 }
 
-// The primary is gone, and nobody of the shard has a copy that counts.
+// The primary is gone, and nobody of the shard has a copy that counts. A server that has restarted without a majority does not
+// see its log, and may never learn more than that the others are suspected.
 bool nothing_is_left(const Machine& m) {
+  const auto& members = m.view.members_of(m.view.own_shard());
   const auto& named = m.log.primaryship();
-  return named && m.is_gone(named->node) &&
-         std::ranges::none_of(m.view.members_of(m.view.own_shard()), [&](const NodeId& node) {
+  if (!named) {
+    return std::ranges::none_of(members, [&](const NodeId& node) {
+      return node != m.view.self() && m.view.member(node)->health == contract::Health::ok;
+    });
+  }
+  return m.is_gone(named->node) && std::ranges::none_of(members, [&](const NodeId& node) {
            const auto offset = m.view.offset(node);
            return node != named->node && offset && offset->may_stand;
          });

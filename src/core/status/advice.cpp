@@ -294,6 +294,13 @@ std::string remedy_of_none(const Cluster& cluster) {
          node.address + " <host:port of one of its servers>)";
 }
 
+// A server without a majority cannot forget anybody.
+std::string last_resort_when_cut_off(const Cluster& cluster, const Finding& finding) {
+  const auto& asked = contact(cluster);
+  if (!asked.facts || asked.facts->majority) return or_forget(cluster, *finding.nodes.front());
+  return "; only if you know that they are all lost for good: " + at(asked, "CLUSTER FAILOVER TAKEOVER");
+}
+
 const Node& set_founder(const Cluster& cluster) {
   for (const auto& shard : cluster.shards) {
     if (shard.has_primary && shard.primary()->facts && !shard.primary()->arbiter) return *shard.primary();
@@ -424,7 +431,7 @@ std::string remedy(const Cluster& cluster, const Finding& finding) {
     return "ask another one: " + at(*finding.nodes.front(), "SWIM.STATUS") +
            "; if that one is well, the log of this one says what keeps it out; if it is down, start it "
            "again" +
-           or_forget(cluster, *finding.nodes.front());
+           last_resort_when_cut_off(cluster, finding);
   if (finding.cause == Cause::no_tcp || finding.cause == Cause::no_udp) return open_ports(finding);
   if (finding.level == Level::down) return remedy_of_down(cluster, finding);
   if (finding.cause == Cause::all_together) return remedy_of_place(cluster, finding);

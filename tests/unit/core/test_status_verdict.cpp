@@ -360,7 +360,7 @@ TEST_CASE("whom a node has seen, and what was dropped, reach other nodes as they
   facts.gives_way = true;
   facts.awaits = {rng.id<NodeId>()};
   facts.seen = {{rng.id<NodeId>(), 0, {}}, {rng.id<NodeId>(), {}, 9}};
-  const auto message = decode_status(encode_status(Answer{of_a_substitute, facts}));
+  const auto message = decode_status(encode_status(Answer{of_a_server, facts}));
   REQUIRE(message);
   CHECK(std::get<Facts>(std::get<Answer>(*message).told) == facts);
   Event event;
