@@ -55,11 +55,14 @@ std::vector<NodeId> members_at(const Machine& m, const ServerAddress& server, bo
   std::vector<NodeId> there, maybe;
   for (const auto& id : m.view.members_of(m.view.own_shard())) {
     const auto known = endpoint_of(m.view, m.settings, id);
-    const bool same_port =
-        server.port == 0 ? !whole : server.port == known.port || server.port == known.tls_port;
+    const auto announced = sentinel_address_of(m.view, m.settings, id, false);
+    const bool same_port = server.port == 0 ? !whole
+                                            : server.port == known.port || server.port == known.tls_port ||
+                                                  server.port == announced.port;
     if (id == m.view.self() || !same_port) continue;
     maybe.push_back(id);
-    if (!server.host.empty() && (server.host == known.ip || server.host == known.hostname))
+    if (!server.host.empty() &&
+        (server.host == known.ip || server.host == known.hostname || server.host == announced.host))
       there.push_back(id);
   }
   return there.empty() && !whole ? maybe : there;

@@ -78,7 +78,8 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
                  if (engine_.followers.says(client, what, value)) confirmations_.answered();
                },
                [this](std::uint64_t client) { transactions_.forget(client); },
-               [this](std::string_view key) { return held_.arrives(key); }}),
+               [this](std::string_view key) { return held_.arrives(key); },
+               [this] { return graceful_.state() == GracefulEnd::State::handing_over; }}),
       run_as_(api, filter_, names_, commands_, clients_, waiting_, callbacks.late_reply),
       detached_(api, ctx, run_as_, waiting_, callbacks.run_due),
       transactions_(api, run_as_, detached_, filter_, access_, clients_, settings_),

@@ -94,6 +94,7 @@ class Host {
     access_.users_changed();  // requirepass
   }
   void saving(std::uint64_t what) { orderly_end_.on_saving(what); }
+  bool abort_shutdown();  // False: none is being prepared.
   void shutting_down();
   bool has_ended() const { return ended_; }
 

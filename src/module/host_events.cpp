@@ -121,6 +121,14 @@ void Host::modules_changed() {
       "node's keys only");
 }
 
+bool Host::abort_shutdown() {
+  if (graceful_.state() != GracefulEnd::State::handing_over) return false;
+  graceful_.stay();
+  core_.cancel_graceful_end(runtime::instant_now());
+  loop_.wake();
+  return true;
+}
+
 void Host::shutting_down() {
   if (!node_) return;
   // After CONFIG SET dir or dbfilename, the next start may load other files than those that were just saved.

@@ -122,7 +122,7 @@ std::optional<NodeId> ShardLog::State::successor(Instant now) const {
   for (const auto& [node, peer] : office->peers) {
     if (peer.voter.role != Role::data || peer.matched == 0 || now - peer.heard > fraction(2)) continue;
     const auto* line = office->table.find(node);
-    const auto rank_there = line == nullptr ? ~0U : line->rank;
+    const auto rank_there = line == nullptr || stopped.contains(node) ? ~0U : line->rank;
     if (!best || rank_there < best_rank) {
       best = node;
       best_rank = rank_there;

@@ -41,15 +41,23 @@ class Copies:
     def __init__(self, keys, cluster_command):
         self.keys, self.cluster = keys, cluster_command
         self.addresses, self.shards, self.drained, self.on_disk = {}, {}, {}, {}  # by server
+        self.appended = set()  # Their append-only files had all removals when they were seen to be empty.
 
     def note_drained(self, server):
         self.drained[server] = now()
+        info = server.fields("INFO", "persistence")
+        pending = [info.get(name) for name in ("aof_rewrite_in_progress", "aof_rewrite_scheduled", "aof_buffer_length")]
+        (self.appended.add if info["aof_enabled"] == "1" and set(pending) == {"0"} else self.appended.discard)(server)
 
     def note_end(self, server, saved):
         """`saved`: its files are known to have all that was in its memory."""
         self.on_disk[server] = jobs_on_disk(server, self.keys)
-        if not saved:
+        if not saved and server not in self.appended:
             self.drained.pop(server, None)
+
+    def note_damaged(self, server):
+        self.appended.discard(server)
+        self.note_end(server, saved=False)
 
     def note_wiped(self, server):
         self.on_disk[server] = {}

@@ -130,14 +130,14 @@ class Operator:
         for server in servers:
             for name in DATA_FILES:
                 delete(server.folder / name)
-            self.copies.note_end(server, saved=False)
+            self.copies.note_damaged(server)
 
     def with_end_of_file(self, servers):
         self.with_machine(servers)
         for server in servers:
             for path in sorted(server.folder.glob("appendonlydir/*.incr.aof"), key=os.path.getmtime)[-1:]:
                 os.truncate(path, path.stat().st_size // 2)
-            self.copies.note_end(server, saved=False)
+            self.copies.note_damaged(server)
 
     # -- actions on one server
 
@@ -272,7 +272,7 @@ class Operator:
         if not self.clients.drain():
             return
         for server in filled:
-            with contextlib.suppress(AssertionError):
+            with contextlib.suppress(AssertionError, OSError):
                 wait_until(lambda: attempt(server, "DBSIZE") == 0, f"{server} is empty", 1)
                 self.copies.note_drained(server)
 

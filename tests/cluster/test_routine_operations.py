@@ -160,7 +160,7 @@ def test_a_primary_that_cannot_save_hands_over_but_never_to_a_full_disk():
 
 
 @pytest.mark.busy
-@pytest.mark.parametrize("way", ["remedy", "sentinel", "setting"])
+@pytest.mark.parametrize("way", ["remedy", "sentinel", "setting", "shutdown"])
 def test_an_endless_script_is_reported_and_left_behind(way):
     automatic = "yes" if way == "setting" else "no"
     config = {"busy-reply-threshold": 100, "swim.core-stall-limit-ms": 3000, "swim.slow-script-failover": automatic}
@@ -175,8 +175,39 @@ def test_an_endless_script_is_reported_and_left_behind(way):
         follow(finding, replica)
     if way == "sentinel":
         equal(ask(replica.sentinel_port, "FAILOVER", NAME), "OK", "SENTINEL FAILOVER")
+    if way == "shutdown":
+        primary.connect().send(["SHUTDOWN", "NOSAVE"])
+        equal(primary.wait_exit(), 0, "the exit code")
     wait_until(lambda: replica.role() == "master", "the replica takes over", 60)
     still_serves(replica)
+
+
+def test_shutdown_ends_a_server_that_is_loading():
+    config = DUMPS | {"loading-process-events-interval-bytes": 1024, "rdbcompression": "no"}
+    primary = ready_set(2, 1, config=config).primary()
+    primary.call("DEBUG", "POPULATE", 10_000, "key", 200)
+    shut_down(primary)
+    primary.config["key-load-delay"] = 100_000
+    primary.start(wait=False)
+    wait_until(lambda: primary.fields("INFO", "persistence")["loading"] == "1", "it loads")
+    primary.connect().send(["SHUTDOWN"])
+    equal(primary.wait_exit(), 0, "the exit code")
+
+
+def test_a_shutdown_that_waits_for_a_sync_can_be_aborted():
+    data = ready_set(2, 1)
+    primary, (replica,) = data.primary(), data.replicas()
+    primary.call("CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
+    shut_down(replica)
+    replica.start()
+    wait_until(lambda: primary.fields("INFO", "persistence")["rdb_bgsave_in_progress"] == "1", "the full sync runs")
+    primary.terminate()
+    wait_until(lambda: "a replica is still syncing" in primary.log(), "the primary waits")
+    equal(primary.call("SHUTDOWN", "ABORT"), "OK", "SHUTDOWN ABORT")
+    primary.call("CONFIG", "SET", "rdb-key-save-delay", 0)
+    primary.kill_children()
+    data.wait_whole()
+    still_serves(primary)
 
 
 def test_status_is_not_ok_while_the_only_replica_cannot_log_in():

@@ -162,6 +162,8 @@ def test_announced_addresses_are_told_everywhere():
     equal([replica.replication()[field] for field in ("master_host", "master_port")], named, "INFO of the replica")
     equal(named[0], f"pod-{primary.name}", "the host")
     wait_until(lambda: sorted(state["port"] for state in states(data.all[0], "SENTINELS")) == ["2", "3"], "the announced ports")
+    equal(primary.call("FAILOVER", "TO", *primary.call("ROLE")[2][0][:2]), "OK", "FAILOVER TO the address that ROLE shows")
+    data.primary(other_than=primary)
 
 
 def test_the_reconfig_script_runs_on_a_primary_that_comes_back():

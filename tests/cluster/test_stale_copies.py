@@ -124,6 +124,23 @@ def test_a_new_set_confirms_writes_before_its_first_ping():
     write(data, "SET", "key", "value")
 
 
+@pytest.mark.parametrize("announced", ["replica-announce-port", "replica-announce-ip"])
+def test_an_empty_primary_does_not_wipe_a_replica_that_announces_another_address(announced):
+    data = DataSet(3, 0, config=DUMPS)
+    for number, server in enumerate(data.all, 1):
+        server.config[announced] = number if announced.endswith("port") else f"pod-{number}"
+    write(data.start(), "SET", "key", "value")
+    primary, replicas = data.primary(), data.replicas()
+    for server in *replicas, primary:
+        shut_down(server)
+    (primary.folder / "dump.rdb").unlink()
+    primary.start()
+    wait_until(lambda: primary.call("GET", "key") is None, "the empty primary serves")
+    first = replicas[0].start()
+    wait_until(lambda: first.role() == "master" or first.replication()["master_link_status"] == "up", "it has its role")
+    serves(data, "key", "value")
+
+
 def test_a_backup_from_before_a_takeover_is_restored_on_a_replica():
     with Cluster(3) as cluster:
         data = DataSet(3, 0, config=DUMPS, of=cluster.servers).start()

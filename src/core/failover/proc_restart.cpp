@@ -174,8 +174,11 @@ void ask_who_returns(Machine& m) {
 // Its server may be back before the cluster knows that it lives, so that FAIL says nothing here.
 bool would_wipe(const Machine& m, const ServerAddress& asker) {
   if (!is_still_empty(m) || !VSWIM_RULE(wipe)) return false;
-  return std::ranges::any_of(members_at(m, asker, false),
-                             [&](const NodeId& node) { return !is_known_empty(m, node); });
+  auto suspects = members_at(m, asker, false);
+  if (suspects.empty())
+    suspects = m.view.members_of(m.view.own_shard());  // It may have announced any address.
+  return std::ranges::any_of(
+      suspects, [&](const NodeId& node) { return node != m.view.self() && !is_known_empty(m, node); });
 }
 
 void check_restart(Machine& m) {

@@ -139,8 +139,8 @@ void GracefulEnd::stay() {
   state_ = State::running;
   signal_.store(0);
   chained_.store(false);
+  if (!users_mode_.empty()) set_mode(std::exchange(users_mode_, {}));
   if (!stays_) return;
-  set_mode(users_mode_);
   std::exchange(stays_, nullptr)();
 }
 

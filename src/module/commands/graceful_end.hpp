@@ -59,7 +59,7 @@ class GracefulEnd {
   }
   // Lets the server end by its own handler, as its cron does it.
   void finish(Instant now);
-  void stay();  // The shutdown was refused.
+  void stay();  // The shutdown was refused or aborted.
 
  private:
   void start(Instant now);

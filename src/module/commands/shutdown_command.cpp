@@ -25,9 +25,13 @@ bool before_shutdown(Filter& filter, const Call& call) {
     }
   }
   filter.ends_by_force |= force;
+  // Nothing can be handed over during a slow script or a load, and the server would not end before they do.
+  const bool is_free = !filter.inner.user_script_runs() && !filter.situation.loading;
+  const bool can_hand_over = is_free && !call.client.in_transaction;
+  const bool aborts = words.size() == 1 && call.arguments.has(1, "abort") && filter.hooks.is_handing_over();
   if (safe && !force && shutdown_is_unsafe(filter.table)) {
     filter.replacement.refuse(call, refused);
-  } else if (!call.client.in_transaction && shutdown_hands_over(words)) {
+  } else if (can_hand_over && (aborts || shutdown_hands_over(words))) {
     filter.replacement.order(call, Order::act, call.command.checks);
   }
   return true;
@@ -41,6 +45,9 @@ void answer_shutdown(Host& host, Ctx* ctx, const std::vector<String*>& arguments
     if (!equal_ignoring_case(word, "safe")) words.emplace_back(word);  // the filter has seen to it that it is
   }
   GracefulEnd& end = host.graceful_end();
+  if (words.size() == 1 && equal_ignoring_case(words.front(), "abort"))
+    return void(host.abort_shutdown() ? api.ReplyWithSimpleString(ctx, "OK")
+                                      : api.ReplyWithError(ctx, "ERR No shutdown in progress."));
   if (end.state() != GracefulEnd::State::running)
     return void(api.ReplyWithError(ctx, "ERR a shutdown is in progress already"));
   const std::uint64_t client = api.GetClientId(ctx);

@@ -40,6 +40,7 @@ class Filter {
     std::function<void(std::uint64_t client, std::string_view what, std::string_view value)> follower_says;
     std::function<void(std::uint64_t client)> forget_transaction;  // nothing of it will run
     std::function<bool(std::string_view)> arrives;                 // this key
+    std::function<bool()> is_handing_over;  // before a shutdown, of which the server knows nothing yet
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
