@@ -53,6 +53,8 @@ struct NodeInfo {
   DataVersion origin{};               // of a primary: the version that it had when it became the primary
   std::uint16_t sentinel_port = 0;
   std::uint64_t loaded_reign = 0;  // while it has only what it loaded (EngineReport)
+  // Among equal copies, a server that cannot save is the last to take over.
+  std::uint32_t rank() const { return cannot_save ? UINT32_MAX : priority; }
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 

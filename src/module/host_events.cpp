@@ -131,6 +131,7 @@ bool Host::abort_shutdown() {
 
 void Host::shutting_down() {
   if (!node_) return;
+  engine_.mark_aof();
   // After CONFIG SET dir or dbfilename, the next start may load other files than those that were just saved.
   const auto primaryship = settings_.dump_path() == loaded_from_ ? core_.primaryship() : std::nullopt;
   if (const auto storage = orderly_end_.saved_to(api_, ctx_, filter_.ends_by_force); primaryship && storage)

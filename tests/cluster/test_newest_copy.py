@@ -118,13 +118,16 @@ def test_a_replica_that_fell_behind_does_not_replace_the_append_only_file_of_its
 
 
 @pytest.mark.also_on("8")
-def test_a_primary_whose_append_only_file_was_never_rewritten_gives_way():
+@pytest.mark.parametrize("marks", ["kept", "lost"])
+def test_a_primary_whose_append_only_file_was_never_rewritten_gives_way(marks):
     with Cluster(3) as cluster:
         data = DataSet(3, 0, config=APPEND_ONLY | {"aof-use-rdb-preamble": "no"}, of=cluster.servers).start()
         cluster.wait_on_disk()
         write(data, "SET", "key", "old")
         stale = data.replicas()[0]
         shut_down(stale)
+        if marks == "lost":
+            (stale.folder / "nodes.conf.swim.marks").unlink()
         write(data, "SET", "key", "newer")
         stale.config["rdb-key-save-delay"] = 600_000_000  # The rewrite after its full sync does not finish.
         data.start()

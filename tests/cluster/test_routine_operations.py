@@ -159,6 +159,20 @@ def test_a_primary_that_cannot_save_hands_over_but_never_to_a_full_disk():
     still_serves(first)
 
 
+@pytest.mark.parametrize("leave", [shut_down, Server.kill])
+def test_a_replica_that_cannot_save_is_the_last_choice(leave):
+    data = ready_set(config=DUMPS | {"replica-ignore-disk-write-errors": "yes", "repl-ping-replica-period": 50})
+    primary, (full, healthy) = data.primary(), data.replicas()
+    full.call("CONFIG", "SET", "replica-priority", 1)
+    fill_disk(full)
+    for server in data.all:
+        wait_verdict(server, "at-risk", "replica-refuses")
+    still_serves(primary)  # Gossip has had its time, too.
+    data.wait_replicated()
+    leave(primary)
+    equal(data.primary(other_than=primary), healthy, "the successor")
+
+
 @pytest.mark.busy
 @pytest.mark.parametrize("way", ["remedy", "sentinel", "setting", "shutdown"])
 def test_an_endless_script_is_reported_and_left_behind(way):
@@ -224,11 +238,12 @@ def test_status_is_not_ok_while_the_only_replica_cannot_log_in():
 
 @pytest.mark.parametrize("setting", ["swim.min-sync-replicas", "min-replicas-to-write"])
 def test_status_is_not_ok_while_writes_need_every_replica(setting):
-    primary = ready_set(3).primary()
-    primary.call("CONFIG", "SET", setting, 2)
-    wait_verdict(primary, "at-risk", "no-spare-replica")
-    primary.call("CONFIG", "SET", setting, 1)
-    wait_verdict(primary, "ok")
+    data = ready_set(3)
+    for server in data.primary(), data.replicas()[0]:
+        server.call("CONFIG", "SET", setting, 2)
+        wait_verdict(server, "at-risk", "no-spare-replica")
+        server.call("CONFIG", "SET", setting, 1)
+        wait_verdict(server, "ok")
 
 
 @pytest.mark.also_on("8")

@@ -110,7 +110,7 @@ void on_elected(Machine& m, const contract::Completed& done) {
 void decide_standing(Machine& m) {
   const bool synced = m.copy.is_current() || keeps_confirmed(m);
   const Candidate self{m.view.self(),     standing_offset(m),  synced,
-                       standing_reign(m), standing_version(m), m.settings.priority};
+                       standing_reign(m), standing_version(m), priority_of(m, m.view.self())};
   const auto others = candidates(m);
   const auto rank = rank_of(self, others);
   const bool newer_file = std::ranges::any_of(others, [&](const Candidate& other) {
@@ -242,7 +242,8 @@ void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& qu
   const std::uint64_t least = m.copy.grade() == CopyGrade::none ? 0 : 1;
   const auto offset = rival ? std::max(standing_offset(m), least) : m.engine.report.offset;
   DataVersion version;
-  if (accepts_versions(m, from)) version = rival ? standing_version(m) : m.copy.version();
+  if (m.is_replica_role() && accepts_versions(m, from))
+    version = rival ? standing_version(m) : m.copy.version();
   m.send(from, OffsetAnswer{question.shard, std::max(offset, m.in_sync.offset),
                             stays && (rival ? has_copy_soon(m) : has_copy(m)),
                             m.copy.is_current() || keeps_confirmed(m), version});

@@ -118,15 +118,15 @@ DataVersion standing_version(const Machine& m) {
 }
 
 std::uint32_t priority_of(const Machine& m, const NodeId& node) {
-  if (node == m.view.self()) return m.settings.priority;
+  if (node == m.view.self()) return cannot_save(m) ? UINT32_MAX : m.settings.priority;
   const auto* info = m.view.info(node);
-  return info != nullptr && info->compares_versions ? info->priority : 0;
+  return info != nullptr && info->compares_versions ? info->rank() : 0;
 }
 
 std::pair<bool, std::uint32_t> preference_of(const Machine& m, const NodeId& node) {
-  if (node == m.view.self()) return {m.settings.replica_no_failover, m.settings.priority};
+  if (node == m.view.self()) return {m.settings.replica_no_failover, priority_of(m, node)};
   const auto* info = m.view.info(node);
-  return info == nullptr ? std::pair(false, default_priority) : std::pair(info->no_failover, info->priority);
+  return info == nullptr ? std::pair(false, default_priority) : std::pair(info->no_failover, info->rank());
 }
 
 // The successor catches up before it takes over, so its priority matters more than its offset.
@@ -137,7 +137,7 @@ std::optional<NodeId> best_successor(const Machine& m, std::vector<NodeId> repli
   });
   const auto best = std::ranges::max_element(replicas, {}, [&](const NodeId& node) {
     const auto told = m.view.offset(node).value_or(OffsetRegister{});
-    return std::tuple(told.may_stand, -std::int64_t{m.view.info(node)->priority}, told.offset);
+    return std::tuple(told.may_stand, -std::int64_t{m.view.info(node)->rank()}, told.offset);
   });
   return best == replicas.end() ? std::nullopt : std::optional(*best);
 }

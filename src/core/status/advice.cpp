@@ -236,8 +236,8 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
     case Cause::no_replica: return add_replica(cluster, shard);
     case Cause::no_spare_replica:
       return remedy_of_lost_replicas(cluster, shard) +
-             "; or let writes go on with fewer replicas, by swim.sync-shortage-refuses no and "
-             "min-replicas-to-write 0";
+             "; or let writes go on with fewer replicas: set swim.sync-shortage-refuses no and "
+             "min-replicas-to-write 0 at all of its servers";
     case Cause::replicas_failed: return remedy_of_lost_replicas(cluster, shard);
     case Cause::no_failover:
       return at(*replicas(shard, true).front(), std::string("CONFIG SET ") +

@@ -47,7 +47,7 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   bool leads = false, majority = false;
   bool stalled = false;               // It has had no lease for longer than an election takes.
   bool refuses_writes = false;        // as the primary, while too few replicas are in sync
-  std::uint64_t replicas_needed = 0;  // as the primary: with fewer, it refuses writes
+  std::uint64_t replicas_needed = 0;  // With fewer, it refuses writes when it is the primary.
   std::string refusal;  // the code of its error for writes; of a replica: as it would be after a promotion
   std::string outage;   // as the primary: what its loss would lead to now; a Cause's name, or none
   std::vector<Voter> voters;

@@ -116,9 +116,9 @@ Facts own_facts(const Machine& m) {
   facts.refuses_writes = m.primary_here && m.confirmations != nullptr && m.confirmations->refuses;
   const Instant leaseless = m.substitute.leaseless_since;
   facts.stalled = leaseless != Instant::never() && m.now > leaseless + time_for_a_majority(m) * 3;
+  facts.replicas_needed = m.settings.replicas_needed;
   if (m.primary_here || report.is_replica) facts.refusal = report.refusal;
   if (m.primary_here) {
-    facts.replicas_needed = m.settings.replicas_needed;
     facts.outage = name_of(outage_after_own_loss(m));
   }
   facts.in_sync = report.is_replica && report.link_up && m.now - stuck_limit < m.engine.stuck_since;

@@ -98,12 +98,14 @@ std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
 // Whichever of them is lost, one replica fewer is left.
 std::vector<const Node*> needed_for_writes(const Shard& shard) {
   const auto* primary = shard.primary();
-  if (!primary->facts || primary->facts->replicas_needed == 0) return {};
   std::vector<const Node*> nodes;
+  std::uint64_t needed = 0;  // by the primary, or by a successor
   for (const auto& node : shard.nodes) {
-    if (&node == primary || (!node.failed() && node.facts && node.facts->in_sync)) nodes.push_back(&node);
+    if (!node.facts || (&node != primary && (node.failed() || !node.facts->in_sync))) continue;
+    nodes.push_back(&node);
+    if (&node == primary || !node.no_failover) needed = std::max(needed, node.facts->replicas_needed);
   }
-  if (nodes.size() - 1 > primary->facts->replicas_needed) nodes.clear();
+  if (needed == 0 || !primary->facts || nodes.size() - 1 > needed) nodes.clear();
   return nodes;
 }
 

@@ -224,8 +224,13 @@ void Engine::mark_aof() {
   const ReplicationInfo info = read_replication();
   if (info.history != known_.history || info.sync_in_progress || emptied_) return;
   const auto unwritten = unwritten_aof();
-  if (!unwritten) return;
-  mark_wanted_ = false;
+  if (!unwritten) {
+    // A full sync has replaced what this file holds. Without any mark, it would pass for a backup that a user has put there.
+    if (info.link_up && std::exchange(aof_is_undated_, false))
+      aof_marks.mark({known_.shard, 0, 1, "replaced"}, 0);
+    return;
+  }
+  mark_wanted_ = aof_is_undated_ = false;
   aof_marks.mark({known_.shard, known_.reign, info.offset, known_.history, !info.is_replica}, *unwritten);
   if (aof_marks.failed() && !std::exchange(warned_of_marks_, true))
     log_.warning("the age of the append-only file could not be written beside the state file");
@@ -235,8 +240,8 @@ void Engine::mark_aof() {
 void Engine::judge_loaded_aof() {
   const auto found = aof_marks.find();
   loaded_of_ = histories_.newest();
-  if (!found || (found->goes_on && loaded_of_ && loaded_of_ != found->age.shard))
-    return log_.notice("it is not known how old the append-only file is");
+  aof_is_undated_ = !found || (found->goes_on && loaded_of_ && loaded_of_ != found->age.shard);
+  if (aof_is_undated_) return log_.notice("it is not known how old the append-only file is");
   const DataAge& age = found->age;
   loaded_of_ = age.shard;
   loaded_version_ = histories_.version_at(age.history, age.offset);

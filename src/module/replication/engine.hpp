@@ -102,8 +102,9 @@ class Engine {
   std::string own_end_;             // of the link to the primary
   std::vector<std::string> names_;  // as a primary, since it is one: of its history, the present one last
   Histories histories_;
-  core::KnowHistory known_;   // the last that Core told
-  bool mark_wanted_ = false;  // that is news
+  core::KnowHistory known_;      // the last that Core told
+  bool aof_is_undated_ = false;  // No mark fits the file that was loaded.
+  bool mark_wanted_ = false;     // that is news
   bool warned_of_marks_ = false;
 };
 
