@@ -57,8 +57,15 @@ void on_signal(int signal) {
   if (host().graceful_end().note_signal(signal)) return host().graceful_end().call_server_handler(signal);
   host().loop().wake();
 }
-void on_loop(Ctx*, ServerEvent, std::uint64_t what, void*) {
+// The server stores the arguments after OnLoad. It serves no client before it loads data or first goes to sleep.
+void hide_password(Ctx* ctx) {
+  if (!loaded->arguments_to_show) return;
+  show_arguments(loaded->api, ctx, *loaded->arguments_to_show);
+  loaded->arguments_to_show.reset();
+}
+void on_loop(Ctx* ctx, ServerEvent, std::uint64_t what, void*) {
   if (what != event::before_sleep) return;
+  hide_password(ctx);
   host().filter().inner.loop_sleeps();
   host().before_sleep();
 }
@@ -90,7 +97,10 @@ void on_flush(Ctx*, ServerEvent, std::uint64_t what, void* data) {
   if (what == event::flush_start && (info->database <= 0 || host().routing().slotless)) host().emptied();
 }
 void on_swap(Ctx*, ServerEvent, std::uint64_t, void*) { host().swapped(); }
-void on_loading(Ctx*, ServerEvent, std::uint64_t what, void*) { host().loading_changed(what); }
+void on_loading(Ctx* ctx, ServerEvent, std::uint64_t what, void*) {
+  hide_password(ctx);
+  host().loading_changed(what);
+}
 void on_role(Ctx*, ServerEvent, std::uint64_t, void*) { host().role_changed(); }
 // Other modules may remove keys of which no notification tells. Nobody else does, and being told of keys costs
 // each command that overwrites one.
@@ -107,9 +117,6 @@ bool follow_keys_of_others(Ctx* ctx) {
   return !others || api.SubscribeToServerEvent(ctx, event::key, on_key) == api_ok;
 }
 void on_module(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
-  // The first such event is about this module, whose arguments the server has just stored.
-  if (const auto shown = std::exchange(loaded->arguments_to_show, std::nullopt))
-    show_arguments(loaded->api, ctx, *shown);
   follow_keys_of_others(ctx);
   host().modules_changed();
 }
