@@ -9,8 +9,11 @@
 
 namespace vswim::core {
 
+namespace {
+constexpr Duration retry_after = milliseconds(200);
+}  // namespace
+
 void note_missed_writes(Machine& m) {
-  constexpr Duration retry_after = milliseconds(200);
   auto& s = m.missed_writes;
   if (!m.primary_here) {
     s = {};
