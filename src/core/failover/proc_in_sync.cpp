@@ -311,8 +311,11 @@ std::set<NodeId> have_confirmed(const Machine& m) {
   return named;
 }
 
+// This is the size of counted(), without the copy: it is asked for with every confirmed write.
 std::optional<std::size_t> in_sync_replicas(const Machine& m) {
-  return m.log.in_sync() || m.in_sync.none ? std::optional(counted(m).size()) : std::nullopt;
+  if (!m.log.in_sync()) return m.in_sync.none ? std::optional<std::size_t>(0) : std::nullopt;
+  const auto& nodes = m.log.in_sync()->value.nodes;
+  return is_paused(m) ? 0 : nodes.size() - nodes.count(m.view.self());
 }
 
 std::string awaited_replicas(const Machine& m) {
