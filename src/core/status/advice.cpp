@@ -174,6 +174,8 @@ std::string remedy_of_idle_primary(const Shard& shard) {
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   if (const auto waiting = waiting_of(cluster, finding)) {
+    if (waiting->awaited.empty())
+      return "look again in 10 s; if it stays so, its voters have been forgotten: " + command_of(*waiting);
     std::vector<const Node*> awaited;
     for (const auto& one : waiting->awaited) awaited.push_back(one.node);
     return start_again(list(awaited, finding.cause == Cause::not_serving ? " and " : " or ")) +

@@ -88,12 +88,13 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
       break;
     default: break;
   }
-  if (nodes.empty() || waiting.survivor == nullptr) return std::nullopt;
+  // Voters that are forgotten cannot be waited for, and still count.
+  if ((nodes.empty() && !waiting.two_primaries) || waiting.survivor == nullptr) return std::nullopt;
   // FORCE is refused at a replica that has never had the data.
   const auto& has = *waiting.survivor->facts;
   if (finding.cause != Cause::not_serving && has.keys == 0 && !has.version.known())
     waiting.command = "CLUSTER FAILOVER TAKEOVER";
-  waiting.lost_bytes = 0;
+  if (!nodes.empty()) waiting.lost_bytes = 0;
   for (const auto* node : nodes) {
     const auto& awaited = waiting.awaited.emplace_back(last_seen(shard, *node));
     if (awaited.only_votes || !waiting.lost_bytes) continue;
@@ -125,7 +126,7 @@ std::string cost_text(const Waiting& waiting) {
   const auto& facts = *waiting.survivor->facts;
   auto text = waiting.survivor->address + " goes on with its " + std::to_string(facts.keys) +
               (facts.keys == 1 ? " key" : " keys") + ", at offset " + std::to_string(facts.offset) + ". ";
-  if (std::ranges::all_of(waiting.awaited, &Awaited::only_votes))
+  if (waiting.lost_bytes && std::ranges::all_of(waiting.awaited, &Awaited::only_votes))
     return text + "Those that it waits for have no data";
   text += "What only the others have is lost: ";
   text += !waiting.lost_bytes ? "nobody knows how much that is"
