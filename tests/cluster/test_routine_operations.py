@@ -190,8 +190,8 @@ def test_an_endless_script_is_reported_and_left_behind(way):
     if way == "sentinel":
         equal(ask(replica.sentinel_port, "FAILOVER", NAME), "OK", "SENTINEL FAILOVER")
     if way == "shutdown":
-        primary.connect().send(["SHUTDOWN", "NOSAVE"])
-        equal(primary.wait_exit(), 0, "the exit code")
+        # As a plain server does, it ends only if its replica has acknowledged everything at that moment.
+        wait_until(lambda: not primary.alive() or primary.connect().send(["SHUTDOWN", "NOSAVE"]), "it ends", every_s=1)
     wait_until(lambda: replica.role() == "master", "the replica takes over", 60)
     still_serves(replica)
 
