@@ -173,6 +173,10 @@ def test_a_replica_that_cannot_save_is_the_last_choice(leave):
     equal(data.primary(other_than=primary), healthy, "the successor")
 
 
+def is_acknowledged(replication):
+    return f"offset={replication['master_repl_offset']}," in replication["slave0"]
+
+
 @pytest.mark.busy
 @pytest.mark.parametrize("way", ["remedy", "sentinel", "setting", "shutdown"])
 def test_an_endless_script_is_reported_and_left_behind(way):
@@ -180,6 +184,9 @@ def test_an_endless_script_is_reported_and_left_behind(way):
     config = {"busy-reply-threshold": 100, "swim.core-stall-limit-ms": 3000, "swim.slow-script-failover": automatic}
     data = ready_set(2, 1, config=config, sentinels=True)
     primary, (replica,) = data.primary(), data.replicas()
+    # A server that is asked to end waits for its replicas to acknowledge everything, and cannot do that during a script.
+    primary.call("CONFIG", "SET", "repl-ping-replica-period", 50)
+    wait_until(lambda: is_acknowledged(primary.replication()), "the replica has acknowledged everything")
     client = primary.connect()
     client.send(["EVAL", "redis.call('SET', 'key', 'script') while true do end", 0])
     if automatic == "no":
@@ -190,8 +197,8 @@ def test_an_endless_script_is_reported_and_left_behind(way):
     if way == "sentinel":
         equal(ask(replica.sentinel_port, "FAILOVER", NAME), "OK", "SENTINEL FAILOVER")
     if way == "shutdown":
-        # As a plain server does, it ends only if its replica has acknowledged everything at that moment.
-        wait_until(lambda: not primary.alive() or primary.connect().send(["SHUTDOWN", "NOSAVE"]), "it ends", every_s=1)
+        primary.connect().send(["SHUTDOWN", "NOSAVE"])
+        equal(primary.wait_exit(), 0, "the exit code")
     wait_until(lambda: replica.role() == "master", "the replica takes over", 60)
     still_serves(replica)
 
