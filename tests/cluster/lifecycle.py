@@ -23,8 +23,9 @@ from harness import VERSION, end_servers, say, wait_until
 from history import now
 from judge import DONE, Finding, done
 from judge_clients import Crowd, Subject, Worker
+from lifecycle_addresses import addresses_of
 from lifecycle_copies import Copies
-from lifecycle_operator import Operator, attempt, is_primary
+from lifecycle_operator import Operator, attempt, happens, is_primary
 from lifecycle_oracle import judge_jobs
 from lifecycle_script import IF_OK, draw, parse, shrink
 from resp import RespError
@@ -34,11 +35,6 @@ SLOTS = (1000, 7000, 10000, 15000)
 RECOVERY_LIMIT_S = 40
 OK_LIMIT_S = 6
 REMEDY_LIMIT_S, REMEDIES_MAX = 10, 8
-
-
-def happens(condition, limit_s):
-    with contextlib.suppress(AssertionError):
-        return wait_until(condition, "it happens", limit_s, every_s=0.1)
 
 
 class Jobs(Subject):
@@ -130,6 +126,7 @@ class Run:
     def watch(self, seconds):
         end = now() + seconds
         while True:
+            self.operator.reap()
             primaries = [server for server in self.operator.running() if is_primary(server)]
             self.findings += two_primaries(primaries, random.choice(self.keys))
             for server in primaries[:1] if self.script.deployment.shards else ():
@@ -186,18 +183,20 @@ class Run:
         findings = json.loads(self.status("JSON") or "{}").get("findings", [])
         remedies = "\n".join(finding["remedy"] for finding in findings if finding["level"] == "down")
         for server in self.operator.running():
-            for command in re.findall(rf"valkey-cli -h {server.host} -p {server.port} ([^;(\n]+)", remedies):
+            names = "|".join(re.escape(f"-h {host} -p {port}") for host, port in addresses_of(server))
+            for command in re.findall(rf"valkey-cli (?:{names}) ([^;(\n]+)", remedies):
                 self.events.append((now(), f"{command} ({server}): {attempt(server, *command.split())}"))
         return happens(self.all_are_served, REMEDY_LIMIT_S)
 
     def judge(self):
+        self.operator.reap()
+        for server in self.operator.running():
+            self.operator.note_crash_report(server)
         confirmed = self.script.deployment.confirmed == "yes"
         for subject in self.clients.subjects:
             self.findings += judge_jobs(subject.key, subject.operations, self.operator.losses, confirmed)
         self.findings += [Finding("unexpected_reply", str(f), []) for crowd in self.clients.crowds for f in crowd.failures]
-        for server in self.operator.servers + self.operator.retired:
-            if "BUG REPORT START" in server.log():
-                self.findings.append(Finding("crash", f"{server} has crashed", []))
+        self.findings += [Finding("crash", f"{server} has ended by itself", []) for server in self.operator.crashed]
 
     def report(self):
         finding = self.findings[0]
@@ -227,7 +226,7 @@ def run(script, version=VERSION):
         for server in played.operator.running():
             played.operator.fail_save(server)
         end_servers()
-        shutil.rmtree(played.operator.folder)
+        played.operator.close()
     return played
 
 

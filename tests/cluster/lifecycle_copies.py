@@ -3,6 +3,7 @@ import contextlib
 import shutil
 
 from history import now
+from lifecycle_addresses import addresses_of
 from lifecycle_oracle import Copy, Survey
 from processes import new_folder
 from resp import RespError
@@ -65,7 +66,7 @@ class Copies:
         self.shards.pop(server, None)
 
     def read(self, server, starting):
-        self.addresses.setdefault(server, set()).add(server.address)
+        self.addresses.setdefault(server, set()).update(addresses_of(server))
         if server.alive() and not starting:
             jobs = jobs_in_memory(server, self.keys)
             with contextlib.suppress(OSError, RespError):  # The shard's id only tells which copies belong together.

@@ -1,14 +1,17 @@
 """The actions of a lifecycle script, on real servers. None waits for a healthy cluster, and one without a target does nothing."""
 import contextlib
 import os
+import re
 import shutil
 import signal
 import time
 
 from expect import wait_until
+from history import now
+from lifecycle_addresses import Announcements
 from lifecycle_copies import DATA_FILES
-from lifecycle_oracle import Loss
-from lifecycle_script import SERVERS_MAX
+from lifecycle_oracle import Loss, Survey
+from lifecycle_script import FILES, SERVERS_MAX
 from processes import new_folder, take_port
 from resp import RespError, slot_of
 from servers import Server
@@ -16,6 +19,14 @@ from servers import Server
 GRACE_PERIOD_S = 10  # An orchestrator kills a server that takes longer to shut down.
 SLOW_SAVE_US = 1_000_000  # for each key
 SLOW_LOAD_US = {"no": 1_000_000, "yes": 1_000}  # by `appendonly`: for each key of a dump, or each command of an append-only file
+SAVE_LIMIT_S = 10
+# Without this capability, the permissions of a folder also bind root.
+UNPRIVILEGED = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"] if os.getuid() == 0 else []
+
+
+def happens(condition, limit_s):
+    with contextlib.suppress(AssertionError):
+        return wait_until(condition, "it happens", limit_s, every_s=0.1)
 
 
 def delete(path):
@@ -32,6 +43,22 @@ def is_primary(server):
     return (attempt(server, "ROLE") or [None])[0] == "master"
 
 
+def last_save(server):
+    """Either "ok" or "err"; None while a save is running or scheduled, or if the server does not answer."""
+    info = attempt(server, "INFO", "persistence") or ""
+    found = re.search(r"rdb_bgsave_in_progress:0.*rdb_last_bgsave_status:(\w+)", info, re.DOTALL)
+    return found and found[1]
+
+
+def is_stock_panic(log):
+    """Whether this log of one process shows a replica that has ended itself because its save failed.
+
+    Valkey does so by default (replica-ignore-disk-write-errors). A server whose save failed as a primary has to go on.
+    """
+    roles = re.findall(r"^\d+:([MS]) .* Background saving (?:error|terminated by signal)", log, re.MULTILINE)
+    return roles[-1:] == ["S"] and "Replica was unable to write command to disk" in log
+
+
 def kill_group(server):
     """Its saves and rewrites end with it, as they do in a container."""
     with contextlib.suppress(ProcessLookupError):
@@ -43,20 +70,37 @@ class Operator:
         self.deployment, self.version, self.clients, self.copies = deployment, version, clients, copies
         self.folder, self.servers, self.retired, self.losses = new_folder(), [], [], []
         self.cluster, self.lost_a_disk = deployment.cluster_command(), False
+        self.announcements, self.failed_disks = Announcements(deployment.announce), set()
+        self.log_starts = {}  # by server, while it is meant to run: the length of its log before its last start
+        self.crashed, self.reaped_at = [], now()
         self.arbiters = [self.new_server({"swim.arbiter": "yes"}) for _ in range(deployment.arbiters)]
         for _ in range(deployment.data_servers()):
             self.new_server()
+        self.seed = None
         self.publish_addresses()
 
     def new_server(self, more=None):
         number = len(self.servers) + len(self.retired)
         name, config = f"n{number}", self.deployment.config(number) | (more or {})
-        self.servers.append(Server(self.folder, name, config=config, version=self.version, native=False))
-        return self.servers[-1]
+        server = Server(self.folder, name, config=config, version=self.version, native=False)
+        server.inside = UNPRIVILEGED
+        self.announcements.configure(server, number)
+        self.servers.append(server)
+        return server
+
+    def close(self):
+        self.announcements.close()
+        for server in list(self.failed_disks):
+            self.make_writable(server)
+        shutil.rmtree(self.folder)
 
     def publish_addresses(self):
+        """Servers learn of them at their next start. A single seed stays the same server until that one is removed."""
+        if self.seed not in self.servers:
+            self.seed = self.servers[-1 if self.deployment.seeds == "last" else 0]
+        seeds = self.servers if self.deployment.seeds == "all" else [self.seed]
         for server in self.servers:
-            server.config["swim.seeds"] = ",".join(f"{s.host}:{s.port}" for s in self.servers)
+            server.config["swim.seeds"] = ",".join(f"{s.host}:{s.port}" for s in seeds)
         self.clients.use([server.address for server in self.servers if server not in self.arbiters])
 
     def running(self):
@@ -64,6 +108,7 @@ class Operator:
 
     def perform(self, name, *arguments):
         """Returns the server that was chosen, if the action has a target."""
+        self.reap()
         if len(arguments) < 2:
             return getattr(self, name)(*map(int, arguments))
         kind, number = arguments
@@ -76,14 +121,42 @@ class Operator:
         """Every action that destroys a copy goes through here, so that the oracle knows what has survived."""
         before = self.copies.survey(self.servers)
         how(servers)
+        self.reap()
         self.losses.append(Loss(before, self.copies.survey(self.servers, starting)))
         self.launch(starting)
 
     def launch(self, servers):
+        self.reap()
         for server in servers:
+            self.log_starts[server] = len(server.log())
             server.start(wait=False)
         for server in servers:
-            server.wait_for_ping()
+            try:
+                server.wait_for_ping()
+            except AssertionError:
+                if server.alive() or server not in self.failed_disks:
+                    raise
+
+    def log_of_process(self, server):
+        return server.log()[self.log_starts[server]:]
+
+    def reap(self):
+        """Servers that have ended by themselves are losses, too. Nobody knows what was in their memory."""
+        since, self.reaped_at = self.reaped_at, now()
+        if gone := [server for server in self.log_starts if not server.alive()]:
+            for server in gone:
+                log = self.log_of_process(server)
+                could_not_start = server in self.failed_disks and "Ready to accept connections" not in log
+                if not could_not_start and not is_stock_panic(log):
+                    self.crashed.append(server)
+            self.ended(gone)
+            after = self.copies.survey(self.servers)
+            self.losses.append(Loss(Survey(since, since, [copy._replace(jobs=None) for copy in after.copies]), after))
+
+    def note_crash_report(self, server):
+        log = self.log_of_process(server)
+        if "BUG REPORT START" in log and not is_stock_panic(log):
+            self.crashed.append(server)
 
     # -- ways to end servers
 
@@ -91,10 +164,13 @@ class Operator:
         for server in servers:
             saved = server.wait_exit() == 0 and self.deployment.files != "none"
             self.copies.note_end(server, saved)
+            if server in self.log_starts:
+                self.note_crash_report(server)
+                del self.log_starts[server]
 
     def by_sigterm(self, servers):
         for server in servers:
-            server.terminate()
+            server.process.terminate()
         deadline = time.monotonic() + GRACE_PERIOD_S
         while any(server.alive() for server in servers) and time.monotonic() < deadline:
             time.sleep(0.01)
@@ -116,6 +192,7 @@ class Operator:
         self.with_machine(servers)
         self.lost_a_disk = True
         for server in servers:
+            self.make_writable(server)
             for path in set(server.folder.iterdir()) - {server.log_path}:
                 delete(path)
             self.copies.note_wiped(server)
@@ -128,6 +205,7 @@ class Operator:
         self.with_machine(servers)
         self.lost_a_disk = True
         for server in servers:
+            self.make_writable(server)
             for name in DATA_FILES:
                 delete(server.folder / name)
             self.copies.note_damaged(server)
@@ -216,7 +294,37 @@ class Operator:
         attempt(server, "CLIENT", "KILL", "TYPE", "MASTER")
 
     def fail_save(self, server):
+        """This affects only a save or a rewrite that is running."""
         server.kill_children()
+
+    def fail_disk(self, server):
+        """No file can be created in its folder, also after a restart. Saves, rewrites and full syncs fail, but appends do not.
+
+        Only a server with save points answers MISCONF, so this process gets some.
+        """
+        self.failed_disks.add(server)
+        server.folder.chmod(0o555)
+        attempt(server, "CONFIG", "SET", "save", FILES["dumps"]["save"])
+        attempt(server, "BGSAVE", "SCHEDULE")
+        happens(lambda: not server.alive() or last_save(server) == "err", SAVE_LIMIT_S)
+
+    def make_writable(self, server):
+        self.failed_disks.discard(server)
+        server.folder.chmod(0o755)
+
+    def mend(self, server):
+        """As docs/recovering.md says: make room and run BGSAVE, or restart a server that could not write its state file."""
+        def has_saved():
+            if (outcome := last_save(server)) == "err":
+                attempt(server, "BGSAVE", "SCHEDULE")
+            return outcome == "ok" or not server.alive()
+
+        was_failed = server in self.failed_disks
+        self.make_writable(server)
+        if server.alive() and "the state file cannot be written any more" in self.log_of_process(server):
+            self.restart(server)
+        elif was_failed or "rdb_last_bgsave_status:err" in (attempt(server, "INFO", "persistence") or ""):
+            happens(has_saved, SAVE_LIMIT_S)
 
     def toggle_aof(self, server):
         """It appends nothing until its new file is ready."""
@@ -241,6 +349,10 @@ class Operator:
 
     def start_all(self):
         self.launch([server for server in self.servers if not server.alive()])
+
+    def mend_disk(self, number):
+        if failed := [server for server in self.servers if server in self.failed_disks]:
+            self.mend(failed[number % len(failed)])
 
     def stop_all(self):
         self.take_down(self.running(), self.by_sigterm)
@@ -286,7 +398,6 @@ class Operator:
                 attempt(server, "CONFIG", "SET", "rdb-key-save-delay", 0)
             server.config.pop("key-load-delay", None)
             attempt(server, "CONFIG", "SET", "masterauth", "", "key-load-delay", 0)
-        self.start_all()
         for server in self.servers:
-            if "rdb_last_bgsave_status:err" in (attempt(server, "INFO", "persistence") or ""):
-                attempt(server, "BGSAVE", "SCHEDULE")
+            self.mend(server)
+        self.start_all()

@@ -5,6 +5,11 @@ The first line describes the deployment, and each further line is an action of l
   shards=0 replicas=1 arbiters=1 files=dumps confirmed=yes rebalance=no     shards=0 is one data set
   stop replica 0                                                           the number chooses among the servers of that kind
   wait 0.5
+
+The first line may also have these settings:
+
+  seeds=first              all servers name only the first one (the arbiter, if there is one); also `last`; the default is `all`
+  announce=replica-port    each server has a replica-announce-port of its own; ANNOUNCED lists the other kinds
 """
 import dataclasses
 import random
@@ -16,6 +21,8 @@ FILES = {
     "always": {"appendonly": "yes", "appendfsync": "always"},
 }
 MIXED = ("dumps", "always")  # With files=mixed the servers take turns.
+SEEDS = ("all", "first", "last")
+ANNOUNCED = ("replica-ip", "replica-port", "cluster-ip", "cluster-port", "cluster-hostname")
 SERVERS_MAX = 7
 TARGETS = ("primary", "replica", "any")
 # The actions, by their arguments, with their weights.
@@ -23,10 +30,10 @@ WITH_TARGET = {
     "stop": 5, "kill": 4, "lose": 3, "restart": 3, "wipe": 1, "truncate": 1, "readdress": 1, "remove": 0.5, "forget": 0.5,
     "failover": 4, "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
     "erase": 1, "break_link": 1, "slow_loads": 1, "toggle_aof": 1, "short_backlog": 0.5, "prefer": 0.5, "replace": 1,
-    "stop_if_ok": 1, "lose_if_ok": 1, "replace_if_ok": 2,
+    "stop_if_ok": 1, "lose_if_ok": 1, "replace_if_ok": 2, "fail_disk": 3, "fail_disk_if_ok": 1,
 }  # fmt: skip
 IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must not cause an outage.
-WITH_NUMBER = {"start": 6, "migrate": 3}
+WITH_NUMBER = {"start": 6, "migrate": 3, "mend_disk": 2}
 PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2}
 
 
@@ -38,6 +45,8 @@ class Deployment:
     files: str = "none"
     confirmed: str = "no"
     rebalance: str = "no"
+    seeds: str = "all"
+    announce: str = "no"
 
     def data_servers(self):
         return max(self.shards, 1) * (1 + self.replicas)
@@ -81,6 +90,7 @@ def parse(text):
     if not lines:
         raise ValueError("the script is empty")
     settings, choices = {}, {"files": (*FILES, "mixed"), "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
+    choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED)}
     for word in lines[0]:
         name, _, value = word.partition("=")
         if name in ("shards", "replicas", "arbiters") and value.isdigit():
@@ -105,6 +115,8 @@ def draw(seed):
         files=rng.choice(("none", "dumps", "dumps", "everysec", "always", "always", "mixed")),
         confirmed=rng.choice(("yes", "no")),
         rebalance=rng.choice(("yes", "no")) if shards else "no",
+        seeds=rng.choice(("all", *SEEDS)),
+        announce=rng.choice(("no", rng.choice(ANNOUNCED))),
     )
     weights, actions = WITH_TARGET | WITH_NUMBER | PLAIN, []
     if rng.random() < 0.5:  # Some faults need a few actions to repeat, which is rare when all of them are drawn.

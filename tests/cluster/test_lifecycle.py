@@ -5,8 +5,9 @@ import pytest
 from harness import check, equal, main
 from judge import DONE, UNKNOWN, Operation
 from lifecycle import run
+from lifecycle_operator import is_stock_panic
 from lifecycle_oracle import Copy, Loss, Survey, judge_jobs
-from lifecycle_script import draw, parse, shrink
+from lifecycle_script import ANNOUNCED, SEEDS, draw, parse, shrink
 from rounds import SEED
 
 pytestmark = pytest.mark.module_only("the deployments form themselves")
@@ -25,6 +26,16 @@ PINNED = {
         drain
         stop replica 0
         stop primary 0
+        power_cycle""",
+    "single_seed": """
+        shards=0 replicas=2 files=none seeds=first announce=replica-port
+        replace_if_ok any 0
+        replace_if_ok any 1""",
+    "failed_disks": """
+        shards=0 replicas=2 files=dumps confirmed=yes announce=cluster-ip
+        fail_disk_if_ok primary 0
+        mend_disk 0
+        fail_disk_if_ok replica 0
         power_cycle""",
 }
 
@@ -73,7 +84,24 @@ def test_a_script_can_be_read_back():
         equal(parse(str(draw(seed))), draw(seed), f"the script of seed {seed}")
 
 
-@pytest.mark.parametrize("text", ["", "files=tape", "shards=0\nexplode", "shards=0\nstop primary", "shards=0\nwait soon"])
+def test_every_kind_of_seeds_and_announcement_is_drawn():
+    drawn = {(deployment.seeds, deployment.announce) for deployment in (draw(seed).deployment for seed in range(500))}
+    equal(drawn, {(seeds, announce) for seeds in SEEDS for announce in ("no", *ANNOUNCED)}, "the combinations")
+
+
+@pytest.mark.parametrize("role, panic, expected", [
+    ("S", "Replica was unable to write command to disk", True),
+    ("M", "Replica was unable to write command to disk", False),
+    ("S", "Unknown object type", False),
+])
+def test_only_a_replica_whose_own_save_failed_may_end_itself(role, panic, expected):
+    log = f"7:{role} 01 Jan 00:00:00.000 # Background saving error\n7:S 01 Jan 00:00:02.000 # Guru Meditation: {panic}\n"
+    equal(is_stock_panic(log), expected, "whether it is excused")
+
+
+@pytest.mark.parametrize("text", [
+    "", "files=tape", "seeds=none", "announce=yes", "shards=0\nexplode", "shards=0\nstop primary", "shards=0\nwait soon",
+])
 def test_a_bad_script_is_refused(text):
     with pytest.raises(ValueError):
         parse(text)
@@ -88,11 +116,32 @@ def test_shrinking_keeps_only_the_actions_that_matter():
 def play(script):
     played = run(script)
     check(not played.findings, played.findings and f"{script}{played.report()}\nThe logs are in {played.kept}.")
+    return played
 
 
 @pytest.mark.parametrize("name", PINNED)
 def test_pinned_script(name):
     play(parse(PINNED[name]))
+
+
+@pytest.mark.parametrize("files", ["none", "always"])
+def test_a_failed_disk_refuses_writes_until_it_is_mended(files):
+    played = play(parse(f"shards=0 replicas=1 files={files}\nstop replica 0\nfail_disk primary 0\nwait 1\nmend_disk 0\nwait 1"))
+    repaired, _ = played.events[-1]
+    replies = [o for subject in played.clients.subjects for o in subject.operations if o.replied < repaired]
+    refused = [o.replied for o in replies if str(o.result).startswith("MISCONF")]
+    check(refused, "clients get MISCONF")
+    check(any(o.outcome == DONE and o.sent > max(refused) for o in replies), "they are served again")
+
+
+@pytest.mark.parametrize("announce", ["cluster-ip", "cluster-port", "cluster-hostname"])
+def test_the_oracle_knows_the_announced_addresses_that_clients_use(announce):
+    """A server at an unknown address would excuse every loss."""
+    played = play(parse(f"shards=2 replicas=1 announce={announce}\nwait 1\nrestart primary 0"))
+    used = {o.server for subject in played.clients.subjects for o in subject.operations if o.outcome == DONE}
+    known = {address for copy in played.operator.losses[0].before.copies for address in copy.addresses}
+    check(used - {server.address for server in played.operator.servers}, "clients are redirected to announced addresses")
+    equal(used - known, set(), "unknown addresses")
 
 
 @pytest.mark.release
