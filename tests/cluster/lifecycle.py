@@ -144,14 +144,24 @@ class Run:
         return all(any(serves(server, key) for server in primaries) for key in self.keys)
 
     def perform_if_ok(self, name, *arguments):
+        """Returns whether the action was performed and survived."""
         if not happens(lambda: self.status().startswith("OK"), OK_LIMIT_S):
-            return
+            return False
         self.perform(name, *arguments)
         self.watch(2)  # The leases of before have ended.
-        if not self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S):
+        if not (served := self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S)):
             self.findings.append(Finding("not_ok", f"the status was OK, but {name} has caused an outage:\n{self.status()}", []))
+        return served
+
+    def rollout(self):
+        """Replaces each server by an empty one, for as long as the status becomes OK in between."""
+        for number in range(len(self.operator.running())):
+            if not self.perform_if_ok("replace", "any", str(number)):
+                return
 
     def perform(self, name, *arguments):
+        if name == "rollout":
+            return self.rollout()
         if name.endswith(IF_OK):
             return self.perform_if_ok(name.removesuffix(IF_OK), *arguments)
         began = now()

@@ -34,7 +34,7 @@ WITH_TARGET = {
 }  # fmt: skip
 IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must not cause an outage.
 WITH_NUMBER = {"start": 6, "migrate": 3, "mend_disk": 2}
-PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2}
+PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2, "rollout": 3}
 
 
 @dataclasses.dataclass(frozen=True)

@@ -29,8 +29,7 @@ PINNED = {
         power_cycle""",
     "single_seed": """
         shards=0 replicas=2 files=none seeds=first announce=replica-port
-        replace_if_ok any 0
-        replace_if_ok any 1""",
+        rollout""",
     "failed_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes announce=cluster-ip
         fail_disk_if_ok primary 0
