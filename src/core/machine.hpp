@@ -67,6 +67,7 @@ struct EngineState {
 
 struct MoveConsents {  // who was told last that it may come, or go
   NodeId node;
+  ShardId origin;  // The shard that it belonged to then.
   Instant until = Instant::long_ago();
 };
 struct ReplicaMoveState {

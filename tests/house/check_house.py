@@ -56,6 +56,9 @@ THREAD = (
     r"|\bstd::condition_variable|\bstd::async\b|\bpthread_\w+|\bstd::(counting|binary)_semaphore\b|\bthread_local\b"
 )
 
+# An assignment of a temporary object to a conditional expression.
+ASSIGNED_CONDITIONAL = r"(?m)^[ \t]*\([^;{}]*\?[^;{}]*:[^;{}]*\)\s*=\s*[\w:<>]*\{"
+
 LINES_MAX = 500
 SOURCE = (".hpp", ".cpp", ".h", ".c")
 
@@ -142,6 +145,8 @@ def check_source(path, text):
     yield from check_includes(path, code)
     for line, what in matches(r"\b(TODO|FIXME)\b", text):
         yield line, "unfinished", f"{what}: do it, or write down in docs/ why not"
+    for line, _ in matches(ASSIGNED_CONDITIONAL, code):
+        yield line, "compiler bug", "g++ 12 leaves values uninitialized in `(a ? b : c) = {...}`: assign to a reference"
     if not path.startswith(("src/", "include/")):
         return
     lines = text.count("\n")

@@ -88,6 +88,8 @@ FAILS = [
     ("shared state", "src/core/a.cpp", "std::erase_if(m.lost, gone);\n"),
     ("file size", "src/swim/a.cpp", "\n" * 501),
     ("file size", "include/valkey_swim/a.hpp", "\n" * 501),
+    ("compiler bug", "src/swim/a.cpp", "  (left ? a : b) = {node, now + limit};\n"),
+    ("compiler bug", "tests/unit/a.cpp", "  (left ? a : b) =\n      Consent{node, now + limit};\n"),
     ("unfinished", "src/swim/a.cpp", UNFINISHED),
     ("unfinished", "tests/unit/swim/a.cpp", BROKEN),
     ("dead link", "docs/a.md", "see [the other page](b.md)\n"),

@@ -113,9 +113,15 @@ bool replicates_well(const Machine& m, const NodeId& node) {
   return m.view.is_alive(node) && info != nullptr && info->health == "online" && offset && offset->may_stand;
 }
 
+// A consent binds until the server that got it has moved, to whichever shard.
+bool binds(const Machine& m, const MoveConsents& consent, const NodeId& asker) {
+  const auto* member = m.view.member(consent.node);
+  return consent.node != asker && m.now < consent.until && member != nullptr &&
+         member->shard == consent.origin;
+}
+
 bool may_leave(const Machine& m, const NodeId& node) {
-  const auto& before = m.replica_move.leaving;
-  const bool another_leaves = before.node != node && m.now < before.until && m.is_peer(before.node);
+  const bool another_leaves = binds(m, m.replica_move.leaving, node);
   std::size_t left = 0;
   for (const auto& peer : m.view.members_of(m.view.own_shard())) {
     if (peer != m.view.self() && peer != node && replicates_well(m, peer)) ++left;
@@ -124,11 +130,11 @@ bool may_leave(const Machine& m, const NodeId& node) {
 }
 
 bool is_wanted(const Machine& m, const NodeId& node) {
+  if (!m.log.slots().owns_any()) return false;
+  if (m.table.slotless) return may_keep_set(m, node);  // A set has room for every server.
   const auto& before = m.replica_move.coming;
-  const bool another_comes =
-      before.node != node && m.now < before.until && m.view.is_alive(before.node) && !m.is_peer(before.node);
-  const bool has_place = m.table.slotless ? may_keep_set(m, node) : m.reachable_peers().size() < wanted(m);
-  return !another_comes && m.log.slots().owns_any() && has_place;
+  const bool another_comes = binds(m, before, node) && m.view.is_alive(before.node);
+  return !another_comes && m.reachable_peers().size() < wanted(m);
 }
 
 }  // namespace
@@ -150,7 +156,8 @@ void on_move_question(Machine& m, const NodeId& from, const MoveQuestion& questi
   if (question.shard != m.view.own_shard() || !free || !m.view.is_alive(from)) return;
   const bool leaves = m.is_peer(from);
   if (leaves ? !may_leave(m, from) : !is_wanted(m, from)) return;
-  (leaves ? m.replica_move.leaving : m.replica_move.coming) = {from, m.now + consent_binds};
+  auto& given = leaves ? m.replica_move.leaving : m.replica_move.coming;
+  given = {from, m.view.member(from)->shard, m.now + consent_binds};
   m.send(from, MoveConsent{question.shard, question.number});
 }
 
