@@ -50,21 +50,28 @@ void ShardLog::State::request_lease(Instant now) {
   }
   const bool renew = core_alive(now);
   const auto number = holder.ask(now);
-  out.send(*leader, LeaseRequest{configuration.epoch, seat.start, number, shown, renew,
+  out.send(*leader, LeaseRequest{configuration.epoch, seat.start, number, applied_by_core(now), renew,
                                  rank_advised ? rank : rank_unadvised});
 }
 
 // ---- what Core is shown ----
 
+// Rule L5: an entry that writes no register leaves Core nothing to apply. Thus the entry with which a new leader begins does not
+// cost a primary its lease while it runs a slow command.
+Revision ShardLog::State::applied_by_core(Instant now) const {
+  return shown != 0 && shown >= last_write && core_alive(now) ? std::max(shown, notified) : shown;
+}
+
 void ShardLog::State::notify_entry(const Entry& entry, const RegisterState::Applied& applied) {
   if (!seat.has_core || !committed_known || notified + 1 != entry.revision) return;
   notified = entry.revision;
+  if (!applied.registers.empty() && VSWIM_RULE(l5_writes)) last_write = notified;
   out.event(Updated{entry.revision, false, applied.registers});
 }
 
 void ShardLog::State::notify(Instant now) {
   if (!seat.has_core || !committed_known || !is_member() || notified >= registers.revision()) return;
-  notified = registers.revision();
+  last_write = notified = registers.revision();
   request_at = std::min(request_at, now + interval());
   out.event(Updated{notified, true, registers.registers()});
   notify_settled(false);
@@ -202,8 +209,8 @@ void ShardLog::State::poke(Instant now) {
 }
 
 // Another witness may get the vote of a witness. One of two members keeps its vote only beside a witness that is up.
-bool ShardLog::State::vote_can_go(Instant now) const {
-  if (!is_voter() || now - heard_at > settings.lease_ttl) return false;
+bool ShardLog::State::vote_can_go() const {
+  if (!is_voter()) return false;
   if (is_witness()) return true;
   const auto& voters = configuration.voters;
   const auto is_witness_up = [&](const Voter& voter) {

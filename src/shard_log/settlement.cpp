@@ -79,9 +79,9 @@ void ShardLog::State::serve_own_core(Instant now) {
   if (office == nullptr) return;
   if (!seat.has_core) return leave_to_a_living_core(now);  // a mover's old seat tells its shard nothing
   if (lease_released || !is_member()) return;
-  LeaseRequest request{
-      configuration.epoch, seat.start, {}, shown, core_alive(now), rank_advised ? rank : rank_unadvised};
-  office->table.report(seat.node, seat.start, shown);
+  LeaseRequest request{configuration.epoch,  seat.start,      {},
+                       applied_by_core(now), core_alive(now), rank_advised ? rank : rank_unadvised};
+  office->table.report(seat.node, seat.start, request.shown);
   if (!request.renew) return leave_to_a_living_core(now);
   request.number = holder.ask(now);
   if (const auto d = grant(now, seat.node, request)) take_lease(now, request.number, *d);
@@ -175,7 +175,7 @@ void ShardLog::State::leave_to_a_living_core(Instant now) {
   if (!office->active || office->transfer || office->install || now < office->follow_at) return;
   const auto to = successor(now);
   const auto* line = to ? office->table.find(*to) : nullptr;
-  if (line == nullptr || now - line->asked > settings.lease_ttl) return;
+  if (line == nullptr || now - line->asked > settings.lease_ttl || stopped.contains(*to)) return;
   office->follow_at = now + settings.lease_ttl * 2;
   office->transfer = Transfer{*to, now + fraction(2), std::nullopt};
 }

@@ -26,6 +26,8 @@ void ShardLog::State::step(Instant now, const NodeId& from, const Message& messa
 }
 
 void ShardLog::State::after_input(Instant now) {
+  // A server that stops may have been handed the log by another one that stops at the same moment.
+  if (leaving && leading() != nullptr) leave_to_a_living_core(now);
   tick_transfer(now);
   if (!pending.empty() && !pending.back().sent && (leader || leading() != nullptr)) {
     std::size_t first = 0;
@@ -35,7 +37,7 @@ void ShardLog::State::after_input(Instant now) {
   }
   flush(now);
   compact_if_long();
-  if (leaving && (now >= leaving->limit || (leader && leading() == nullptr && !vote_can_go(now)))) {
+  if (leaving && (now >= leaving->limit || (leader && leading() == nullptr && !vote_can_go()))) {
     request_lease(now);  // A former leader has yet to tell its successor that it stops.
     end_leaving();
   }
@@ -152,8 +154,11 @@ void ShardLog::release(Instant now, Ticket ticket, bool node_ends) {
       return state.after_input(now);
     }
   } else {
-    const bool waits = node_ends && state.vote_can_go(now);
-    if (waits) state.leaving = Leaving{ticket, now + state.fraction(2)};
+    const bool waits = node_ends && state.vote_can_go();
+    // A leader that is stopping as well takes the vote only after it has found a successor, which may need a while.
+    const bool is_led = now - state.heard_at <= state.settings.lease_ttl;
+    if (waits)
+      state.leaving = Leaving{ticket, now + (is_led ? state.settings.lease_ttl * 2 : state.fraction(2))};
     state.request_lease(now);
     if (waits) return state.after_input(now);
   }

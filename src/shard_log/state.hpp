@@ -221,6 +221,7 @@ struct ShardLog::State {
   Instant poke_at;   // a seat that cannot stand asks whether the shard moved on
   Revision shown = 0;
   Revision notified = 0;
+  Revision last_write = 0;  // The newest notified revision that may have changed a register.
   Revision settled_told = 0;
   std::deque<Pending> pending;
   Instant pending_retry_at = Instant::never();
@@ -399,7 +400,8 @@ struct ShardLog::State {
   Instant lost_at() const;
   void poke(Instant now);
   void tick_member(Instant now);
-  bool vote_can_go(Instant now) const;
+  Revision applied_by_core(Instant now) const;
+  bool vote_can_go() const;
   void end_leaving();
   bool core_alive(Instant now) const {
     return !VSWIM_RULE(l8) || now - pulse_at <= settings.core_stall_limit;

@@ -227,6 +227,8 @@ void Oracle::on_provider_event(WorldTime now, NodeIndex node, const ShardId& sha
           [&](const contract::ClusterDown&) { ++coverage.lease_losses; },
           [&](const contract::ShardLogUpdated& update) {
             if (update.snapshot) ++coverage.snapshots_shown;
+            if (!update.snapshot && update.registers.empty())
+              checkers_->acknowledged.on_empty_entry(shard, update.revision.minor);
           },
           [](const contract::GossipUpdated&) {},
           [](const contract::Reset&) {},

@@ -1,12 +1,14 @@
 // I9: when a revision is acknowledged or called settled, every member of the shard with a live lease shows
 // it, and from then on none has a lease that shows less. Judged when something is settled, and when a Core
-// has worked.
+// has worked. An entry that writes no register counts as applied together with the one before it.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
+#include <utility>
 
 #include "sim/checkers/observations.hpp"
 #include "sim/checkers/violations.hpp"
@@ -17,12 +19,13 @@ class Acknowledged {
  public:
   explicit Acknowledged(Violations& violations) : violations_(&violations) {}
 
+  void on_empty_entry(const ShardId& shard, std::uint64_t revision) { empty_.emplace(shard, revision); }
   void on_settled(WorldTime now, NodeIndex at, const ShardId& shard, std::uint64_t revision,
                   const CoresSeen& all) {
     auto& newest = settled_[shard];
     newest = std::max(newest, revision);
     for (const auto& core : all) {
-      if (core.shard != shard || !core.leased(now) || core.shown >= revision) continue;
+      if (core.shard != shard || !core.leased(now) || applied(core) >= revision) continue;
       violations_->add("I9", node_name(at), now,
                        "shard " + short_id(shard) + " settled " + std::to_string(revision) + " while " +
                            node_name(core.node) + " is leased for " +
@@ -33,15 +36,22 @@ class Acknowledged {
   void on_core(WorldTime now, const CoreSeen& core) {
     if (!core.leased(now)) return;
     const auto newest = settled_.find(core.shard);
-    if (newest == settled_.end() || core.shown >= newest->second) return;
+    if (newest == settled_.end() || applied(core) >= newest->second) return;
     violations_->add("I9", node_name(core.node), now,
                      "holds a lease and shows " + std::to_string(core.shown) + ", while " +
                          std::to_string(newest->second) + " is settled in shard " + short_id(core.shard));
   }
 
  private:
+  std::uint64_t applied(const CoreSeen& core) const {
+    auto revision = core.shown;
+    while (revision != 0 && empty_.contains({core.shard, revision + 1})) ++revision;
+    return revision;
+  }
+
   Violations* violations_;
   std::map<ShardId, std::uint64_t> settled_;
+  std::set<std::pair<ShardId, std::uint64_t>> empty_;
 };
 
 }  // namespace vswim::sim

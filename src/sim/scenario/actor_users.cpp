@@ -10,6 +10,15 @@ namespace {
 constexpr Duration reply_patience = seconds(60);
 constexpr std::size_t reply_told_max = 100;
 
+void end_when_allowed(Cluster& cluster, NodeIndex index) {
+  if (!cluster.node(index).alive()) return;
+  if (!cluster.node(index).may_end())
+    return cluster.scheduler().after(microseconds(100),
+                                     [&cluster, index] { end_when_allowed(cluster, index); });
+  cluster.node(index).save_all();
+  cluster.crash(index);
+}
+
 const char* text_of(core::Decision decision) {
   switch (decision) {
     case core::Decision::serve: return "served";
@@ -174,8 +183,10 @@ void Actor::meet(const Words& words) {
 }
 
 void Actor::shutdown(const Words& words) {
-  if (words.size() != 2) puzzled(words);
+  const bool ends = words.size() == 4 && words[2] == "and" && words[3] == "end";
+  if (words.size() != 2 && !ends) puzzled(words);
   cluster_.node(node(words[1])).shut_down();
+  if (ends) end_when_allowed(cluster_, node(words[1]));
 }
 
 void Actor::cancel(const Words& words) {

@@ -88,7 +88,8 @@ std::span<const Actor::Verb> Actor::verbs() {
         "names stand for ids, former:A2 for the id before its disk was lost"},
        &Actor::command},
       {{"meet <node> <node>", "CLUSTER MEET"}, &Actor::meet},
-      {{"shutdown <node>", "hands over and gives its lease back; crash then ends the process"},
+      {{"shutdown <node> [and end]",
+        "hands over and gives its lease back; its process ends as soon as it may, or else by a crash"},
        &Actor::shutdown},
       {{"cancel shutdown <node>", "it goes on after all"}, &Actor::cancel},
   };
