@@ -81,6 +81,7 @@ std::span<const Session::Command> Session::commands() {
 }
 
 Session::Next Session::step(Instant now) {
+  ended_ |= user_is_revoked();
   if (ended_) return Next::end;
   if (has_events()) {
     const auto* event = port_.watch.event(next_event_++);
@@ -159,6 +160,14 @@ void Session::on_role(const Question&) {
 }
 
 // ---- the connection ----
+
+// A user that was deleted or switched off has no password left.
+bool Session::user_is_revoked() const {
+  if (user_.empty()) return false;
+  const auto user = port_.settings.users.find(user_);
+  return user == port_.settings.users.end() ||
+         (!user->second.needs_no_password && user->second.password_hashes.empty());
+}
 
 bool Session::log_in(std::string_view user, std::string_view password) {
   const auto& settings = port_.settings;

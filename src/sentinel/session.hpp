@@ -43,6 +43,7 @@ class Session {
   void send(const Reply& reply) { write_reply(output_, reply, resp3_); }
   void refuse(std::string text) { send(Reply::error(std::move(text))); }
   void deliver(const Event& event);
+  bool user_is_revoked() const;
   bool log_in(std::string_view user, std::string_view password);
   bool check_label(const std::string& what, std::string_view label);
   std::size_t subscriptions() const { return channels_.size() + patterns_.size(); }

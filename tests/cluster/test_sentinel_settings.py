@@ -147,8 +147,12 @@ def test_listed_users_of_the_server_log_in_at_the_sentinel_port():
         check("WRONGPASS" in answers(["AUTH", *login])[0], f"{login} is refused")
     _, address, failover = answers(["AUTH", "watcher", "one"], ["SENTINEL", "MASTER", NAME], ["SENTINEL", "FAILOVER", NAME])
     check(str(primary.port) in address and "NOPERM" in failover, f"a user without rights only reads: {address}, {failover}")
+    watcher = Client(primary.host, primary.sentinel_port)
+    equal(watcher.pipeline([["AUTH", "watcher", "one"]]), ["OK"], "the login")
     primary.call("ACL", "SETUSER", "watcher", "off")
     wait_until(lambda: "WRONGPASS" in answers(["AUTH", "watcher", "one"])[0], "a user that is switched off is refused")
+    with pytest.raises(OSError):
+        watcher.pipeline([["PING"]])
     equal(answers(["AUTH", "admin", "two"], ["SENTINEL", "FAILOVER", NAME]), ["OK", "OK"], "the answers to an administrator")
     data.primary(other_than=primary)
 
