@@ -35,9 +35,11 @@ void check_availability(Cluster& cluster, const Formed& formed, Rng rng) {
     return std::ranges::all_of(formed.ids,
                                [&](const ShardId& shard) { return cluster.primary_of(shard).has_value(); });
   };
+  for (NodeIndex index = 0; index < cluster.size(); ++index) cluster.node(index).report_replicas();
   std::string story;
   for (int loss = 0; loss < losses_max && says_ok_soon(cluster, rng); ++loss) {
     const NodeIndex lost = any_live_node(cluster, rng);
+    ++cluster.oracle().coverage.losses_after_ok;
     const bool stops = rng.below(2) == 0;
     story += (story.empty() ? "" : ", then ") + node_name(lost) + (stops ? " was stopped" : " was killed");
     if (stops) {

@@ -126,6 +126,9 @@ class Node {
   void flush_data();  // FLUSHALL; a replica refuses
   void shut_down();   // hands over, as a server that was asked to end, and runs on until it is crashed
   void go_on();       // it did not end after all
+  void report_replicas() {
+    reports_replicas_ = true;
+  }                                          // The status is never OK for a primary that reports none.
   bool may_end() const { return may_end_; }  // as far as Core is concerned
 
   // ---- to look at
@@ -221,7 +224,7 @@ class Node {
   WorldTime last_report_, last_save_;
   core::EngineReport reported_;
   bool report_wanted_ = false;  // by Core, once its actions are carried out
-  bool lease_given_back_ = false, shuts_down_ = false, may_end_ = false;
+  bool lease_given_back_ = false, shuts_down_ = false, may_end_ = false, reports_replicas_ = false;
 
   std::uint64_t next_ticket_ = 0, next_command_ = 0;
   struct Own {

@@ -328,7 +328,7 @@ void Node::report_engine(Instant now, bool always) {
   reported_ = report;
   if (always) last_report_ = around_.scheduler->now();
   // SETSLOT waits for replicas as a service to users, not for safety's sake: it would only delay histories.
-  if (!shuts_down_) report.replicas = 0;
+  if (!shuts_down_ && !reports_replicas_) report.replicas = 0;
   core_->on_engine(now, report);
 }
 

@@ -8,6 +8,7 @@
 #include "sim/nemesis.hpp"
 #include "sim/operator.hpp"
 #include "sim/recovery.hpp"
+#include "sim/remedies.hpp"
 #include "sim/workload.hpp"
 
 namespace vswim::sim {
@@ -101,6 +102,7 @@ class Run {
       if (calm) recovery.check();
       check_final(cluster);
       if (cluster.oracle().violations.empty()) check_availability(cluster, formed, Rng(rng_.next()));
+      if (cluster.oracle().violations.empty()) check_remedies(cluster, Rng(rng_.next()));
     } else {
       cluster.oracle().violations.add("liveness", "all", cluster.now(), "formation: " + formed.stage);
     }

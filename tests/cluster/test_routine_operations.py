@@ -60,6 +60,32 @@ def test_the_last_server_serves_after_clean_shutdowns(order):
     still_serves(last)
 
 
+@pytest.mark.parametrize("arbiters", [0, 1])
+def test_the_last_server_serves_after_two_shutdowns_at_once(arbiters):
+    data = ready_set(3 - arbiters, arbiters, config=DUMPS)
+    for turn in range(4):
+        primary = data.primary()
+        other = data.arbiters[0] if arbiters else data.replicas()[turn // 2]
+        stopping = [primary, other] if turn % 2 else [other, primary]
+        for server in stopping:
+            server.process.terminate()
+        equal([server.wait_exit() for server in stopping], [0, 0], "the exit codes")
+        (last,) = data.running()
+        wait_until(lambda: last.role() == "master", "the last server is primary")
+        still_serves(last)
+        wait_verdict(data.start().primary(), "ok")
+
+
+def test_the_shutdown_of_a_replica_does_not_cut_off_a_slow_command():
+    data = ready_set()
+    primary, replicas = data.primary(), data.replicas()
+    slow, idle = primary.connect(), primary.connect()
+    equal(idle.call("PING"), "PONG", "the first reply")
+    slow.send(["DEBUG", "SLEEP", 4])
+    shut_down(replicas[0])
+    equal([slow.read(), idle.call("GET", "key")], ["OK", "value"], "the replies")
+
+
 def empty_folder(server):
     shutil.rmtree(server.folder)
     server.folder.mkdir()
@@ -321,6 +347,23 @@ def test_status_names_takeover_when_the_only_voter_is_down():
     wait_verdict(data.arbiters[0], "down", "no-majority")
     follow(wait_verdict(replica, "down", "no-majority")["findings"][0], replica)
     still_serves(replica)
+
+
+def test_status_names_a_slot_that_only_its_owner_has_given_away():
+    with Cluster(2).start() as cluster:
+        source, target = cluster
+        cluster.create_small([source, target], [])
+        equal(source.call("CLUSTER", "SETSLOT", 0, "NODE", target.id()), "OK", "SETSLOT at the owner")
+        follow(wait_verdict(target, "down", "stranded")["findings"][0], target)
+        wait_verdict(source, "at-risk")
+        equal(target.call("CLUSTER", "SLOTS")[0][2][1], target.port, "the port of the slot's owner")
+
+
+def test_status_is_not_ok_while_a_dead_primary_still_has_its_vote():
+    data = ready_set(config={"swim.keeper": "no"})
+    old = data.primary()
+    old.kill()
+    equal(status(data.primary(other_than=old))["verdict"], "at-risk", "the verdict right after the failover")
 
 
 def read_at_replica(server, key):

@@ -20,7 +20,10 @@ pytestmark = pytest.mark.parametrize("first, count", [(1000, 50), (FRESH, 100)],
 def test_no_invariant_breaks(simulate, first, count, world):
     count *= 3 if world == "plain" else 1
     output = simulate("shard", "--seeds", f"{first}-{first + count - 1}", "--minutes", 2, *WORLDS[world])
-    assert json.loads(output.splitlines()[-1])["seeds"] == count
+    report = json.loads(output.splitlines()[-1])
+    assert report["seeds"] == count
+    if world != "forming":
+        assert report["coverage"]["losses_after_ok"] > 0 and report["coverage"]["remedies"] > 0
 
 
 def test_a_replay_gives_the_same_trace(simulate, first, count):

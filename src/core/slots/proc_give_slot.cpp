@@ -1,5 +1,6 @@
 // The owner's side of a slot that changes hands (proc_take_slot.cpp): it promises the slot in its log, and then says so.
 #include <algorithm>
+#include <utility>
 
 #include "core/machine.hpp"
 #include "core/migration/migration_steps.hpp"
@@ -37,10 +38,13 @@ std::string handed_over_text(const Machine& m, Slot slot, const ShardId& to) {
 void end_gives(Machine& m) { m.gives = {}; }
 
 void note_handed_over(Machine& m) {
-  m.gives.handed_over.clear();
+  const auto before = std::exchange(m.gives.handed_over, {});
   for (const auto& range : m.table.stretches) {
     if (m.table.mode[range.first] != SlotMode::handed_over) continue;
-    for (Slot slot = range.first; slot <= range.last; ++slot) m.gives.handed_over.push_back(slot);
+    for (Slot slot = range.first; slot <= range.last; ++slot) {
+      const auto known = before.find(slot);
+      m.gives.handed_over[slot] = known == before.end() ? m.now : known->second;
+    }
   }
 }
 
@@ -51,7 +55,7 @@ void offer_handed_over(Machine& m) {
     return;
   }
   if (!m.every(offer_interval, m.gives.next_offer)) return;
-  for (const Slot slot : m.gives.handed_over) {
+  for (const auto& [slot, since] : m.gives.handed_over) {
     const auto primary = m.view.primary_of(m.log.slots().at(slot).peer);
     if (primary && m.counts.keys[slot] == 0) m.send(*primary, TakeOffer{m.view.own_shard(), slot});
   }

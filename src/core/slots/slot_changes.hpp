@@ -63,8 +63,8 @@ struct TakeState {
   Instant disowned_until = Instant::long_ago();
 };
 struct GiveState {
-  std::vector<Slot> handed_over;  // this shard's, promised to others
-  SlotSet with_keys;              // by BUMPEPOCH: their keys go once the taker has them
+  std::map<Slot, Instant> handed_over;  // this shard's, promised to others since then
+  SlotSet with_keys;                    // by BUMPEPOCH: their keys go once the taker has them
   Instant next_offer{};
 };
 struct ClaimState {

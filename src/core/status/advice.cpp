@@ -171,8 +171,24 @@ std::string remedy_of_idle_primary(const Shard& shard) {
          at(*best, "CLUSTER FAILOVER FORCE");
 }
 
+std::string remedy_of_stranded(const Cluster& cluster, const Shard& shard) {
+  const auto& move = *stranded_slots(shard);
+  const auto first = move.slots.substr(0, move.slots.find_first_of("-,"));
+  const auto setslot = [&](const Node& node, const std::string& state) {
+    return at(node, "CLUSTER SETSLOT " + first + " " + state) +
+           (first == move.slots ? "" : " (and likewise for the other slots)");
+  };
+  const auto target = std::ranges::find(cluster.shards, move.to, &Shard::id);
+  if (target == cluster.shards.end())
+    return "that shard is gone, so cancel the move: " + setslot(*shard.primary(), "STABLE");
+  const auto& taker = target->nodes.front();
+  if (!taker.facts) return start_again(taker.address) + or_forget(cluster, taker);
+  return "complete the move, which takes no keys along: " + setslot(taker, "NODE " + taker.id.hex());
+}
+
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
+  if (finding.cause == Cause::stranded) return remedy_of_stranded(cluster, shard);
   if (const auto waiting = waiting_of(cluster, finding)) {
     if (waiting->awaited.empty())
       return "look again in 10 s; if it stays so, its voters have been forgotten: " + command_of(*waiting);
@@ -382,7 +398,10 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
                                                               : "DOWN: writes are refused.";
   }
   if (cluster.slotless) return "DOWN: no primary serves.";
-  return cluster.full_coverage
+  const auto stops_others = [](const Finding& finding) {
+    return finding.level == Level::down && finding.cause != Cause::stranded;
+  };
+  return cluster.full_coverage && std::ranges::any_of(verdict.findings, stops_others)
              ? "DOWN: slots are not served, and without them the others refuse clients, too "
                "(cluster-require-full-coverage)."
              : "DOWN: slots are not served.";
@@ -404,6 +423,9 @@ std::string what(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::no_udp)
     return "the cluster bus reaches " + list(finding.nodes) + " by TCP and not by UDP";
   const auto& shard = *finding.shards.front();
+  if (finding.cause == Cause::stranded)
+    return "slots " + stranded_slots(shard)->slots + " are not served: " + list(finding.nodes) +
+           " has handed them over, but the other shard has not taken them";
   if (finding.cause == Cause::writes_refused)
     return shard_name(cluster, shard) +
            (has_no_room(finding) ? " refuses new clients: " : " refuses writes: ") +

@@ -23,7 +23,10 @@ struct Voter {
   friend bool operator==(const Voter&, const Voter&) = default;
 };
 
-struct Move {  // slots on their way out of a shard
+struct Move {
+  static constexpr const char* stranded =
+      "stranded";  // The state of slots that were given up and that nobody has taken.
+  // slots on their way out of a shard
   ShardId to;
   std::string slots;  // ranges
   std::string state;  // as CLUSTER GETSLOTMIGRATIONS has it; "migrating": key by key

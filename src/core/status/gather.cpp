@@ -1,5 +1,6 @@
 // From what this node knows by gossip, and what the nodes said of themselves, to one Cluster.
 #include <algorithm>
+#include <set>
 
 #include "core/commands/views.hpp"
 #include "core/failover/standing.hpp"
@@ -19,6 +20,26 @@ std::string provider_field(const Machine& m, const std::string& name) {
   return found == m.provider_status.end() ? "" : found->second;
 }
 
+// For its first leases a new leader assumes that every voter answers, including a predecessor that has died.
+void discount_dead_voters(Cluster& cluster) {
+  std::set<NodeId> dead;
+  for (const auto* node : cluster.silent()) {
+    if (node->health != contract::Health::ok) dead.insert(node->id);
+  }
+  for (auto& shard : cluster.shards) {
+    for (auto& node : shard.nodes) {
+      if (!node.facts) continue;
+      for (auto& voter : node.facts->voters) voter.answers &= !dead.contains(voter.node);
+    }
+  }
+}
+
+// A shard that imports a slot takes it within a second of its being handed over.
+bool is_stranded(const Machine& m, Slot slot) {
+  const auto handed = m.gives.handed_over.find(slot);
+  return handed != m.gives.handed_over.end() && m.now > handed->second + seconds(3);
+}
+
 std::vector<Move> own_moves(const Machine& m) {
   std::vector<Move> moves;
   for (const auto& record : m.migrations.records) {
@@ -27,14 +48,14 @@ std::vector<Move> own_moves(const Machine& m) {
     moves.push_back(
         {target->shard, slots_text(record.slots, slot_ranges_max), record.state, record.remaining_bytes});
   }
-  std::map<std::uint16_t, SlotSet> open;  // key by key, by the target's route
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
+  std::map<std::pair<ShardId, std::string>, SlotSet> open;  // by target and state
+  for (Slot slot = 0; slot < slot_count; ++slot) {
     const auto mode = m.table.mode[slot];
-    const bool leaves = mode == SlotMode::migrating || mode == SlotMode::handed_over;
-    if (leaves && m.table.peer[slot] != RoutingTable::unowned) open[m.table.peer[slot]].set(slot);
+    if (mode != SlotMode::migrating && mode != SlotMode::handed_over) continue;
+    open[{m.log.slots().at(slot).peer, is_stranded(m, slot) ? Move::stranded : "key-by-key"}].set(slot);
   }
-  for (const auto& [route, slots] : open)
-    moves.push_back({m.table.routes[route].shard, slots_text(slots, slot_ranges_max), "key-by-key", 0});
+  for (const auto& [kind, slots] : open)
+    moves.push_back({kind.first, slots_text(slots, slot_ranges_max), kind.second, 0});
   return moves;
 }
 
@@ -197,6 +218,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
     const auto found = first_slot.find(shard.id);
     return found == first_slot.end() ? std::size_t{slot_count} : found->second;
   });
+  if (asked) discount_dead_voters(cluster);
   return cluster;
 }
 

@@ -11,11 +11,12 @@ namespace vswim::core::status {
 
 namespace {
 
-constexpr std::array causes = {
-    "none",           "no-majority", "no-replica",     "replicas-failed",  "no-failover",
-    "no-recent-copy", "no-witness",  "too-few-voters", "all-together",     "failing-over",
-    "no-primary",     "not-serving", "silent",         "unowned",          "writes-refused",
-    "cut-off",        "no-tcp",      "no-udp",         "no-spare-replica", "replica-refuses"};  // Cause
+constexpr std::array causes = {"none",         "no-majority",    "no-replica",       "replicas-failed",
+                               "no-failover",  "no-recent-copy", "no-witness",       "too-few-voters",
+                               "all-together", "failing-over",   "no-primary",       "not-serving",
+                               "silent",       "unowned",        "writes-refused",   "cut-off",
+                               "no-tcp",       "no-udp",         "no-spare-replica", "replica-refuses",
+                               "stranded"};  // Cause
 
 struct Votes {
   std::size_t all = 0, left = 0;  // of the shard's log
@@ -81,6 +82,8 @@ std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
     finding.cause = Cause::not_serving;
   } else if (primary->facts && (primary->facts->refuses_writes || !primary->facts->refusal.empty())) {
     finding.cause = Cause::writes_refused;
+  } else if (stranded_slots(shard) != nullptr) {
+    return Finding{Level::down, Cause::stranded, {&shard}, {primary}, {}};
   } else {
     return std::nullopt;
   }
@@ -201,6 +204,14 @@ const char* name_of(Cause cause) { return causes[static_cast<std::size_t>(cause)
 Cause cause_of(std::string_view name) {
   const auto found = std::ranges::find(causes, name);
   return found == causes.end() ? Cause::none : static_cast<Cause>(found - causes.begin());
+}
+
+const Move* stranded_slots(const Shard& shard) {
+  const auto* primary = shard.primary();
+  if (primary == nullptr || !primary->facts) return nullptr;
+  const auto& moves = primary->facts->moves;
+  const auto found = std::ranges::find(moves, Move::stranded, &Move::state);
+  return found == moves.end() ? nullptr : &*found;
 }
 
 const Facts* Shard::word() const {

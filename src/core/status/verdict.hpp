@@ -32,10 +32,12 @@ enum class Cause : std::uint8_t {
   no_udp,
   no_spare_replica,  // The primary needs every replica in order to accept writes.
   replica_refuses,   // It would refuse writes after a failover.
+  stranded,          // SETSLOT NODE was sent to a slot's owner only, so clients are redirected in a circle.
 };
 
 const char* name_of(Cause cause);  // as JSON and other nodes are told
 Cause cause_of(std::string_view name);
+const Move* stranded_slots(const Shard& shard);  // It is null if there are none.
 
 // A replica that may take over from a lost primary.
 struct Heir {

@@ -52,6 +52,8 @@ const Coverage::Fields& Coverage::fields() {
       {"moves", &Coverage::moves},
       {"slot_migrations", &Coverage::slot_migrations},
       {"slots_taken", &Coverage::slots_taken},
+      {"losses_after_ok", &Coverage::losses_after_ok},
+      {"remedies", &Coverage::remedies},
   };
   return all;
 }

@@ -54,6 +54,8 @@ constexpr Invariant invariants[] = {
     {"I27", "a primary does not withdraw from gossip a slot that its shard keeps", "kept_slots"},
     {"I28", "after the status has said OK, every shard survives the loss of any one server",
      "availability.cpp"},
+    {"I29", "when servers are lost for good, the commands that the status prints end the outage",
+     "remedies.cpp"},
     {"history", "answers, order and reads agree with the committed log, in real time", "history"},
     {"answers", "every proposal is answered once", "answers"},
     {"disk", "what a node writes can be read", "seat_files"},

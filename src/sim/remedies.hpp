@@ -1,0 +1,12 @@
+// The very end of a run (invariant I29). Servers are lost for good, whatever the status has said. If slots are down then, an
+// operator runs the commands that the status prints, and nothing else. Afterwards every slot has to be served.
+#pragma once
+
+#include "base/rng.hpp"
+#include "sim/cluster.hpp"
+
+namespace vswim::sim {
+
+void check_remedies(Cluster& cluster, Rng rng);
+
+}  // namespace vswim::sim
