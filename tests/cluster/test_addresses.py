@@ -96,8 +96,8 @@ def test_both_families():
                 client.close()
 
 
-def certificates(folder):
-    """A CA and one certificate of 127.0.0.1, for server, client and replication."""
+def certificates(folder, names="IP:127.0.0.1"):
+    """A CA and one certificate of these names, for server, client and replication."""
     if not shutil.which("openssl"):
         raise Skipped("no openssl")
 
@@ -106,7 +106,7 @@ def certificates(folder):
 
     openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-keyout", "ca.key", "-out", "ca.crt", "-days", 2, "-subj", "/CN=ca")
     openssl("req", "-newkey", "rsa:2048", "-nodes", "-keyout", "node.key", "-out", "node.csr", "-subj", "/CN=node")
-    (folder / "san").write_text("subjectAltName=IP:127.0.0.1\n")
+    (folder / "san").write_text(f"subjectAltName={names}\n")
     openssl("x509", "-req", "-in", "node.csr", "-CA", "ca.crt", "-CAkey", "ca.key", "-CAcreateserial", "-out", "node.crt",
             "-days", 2, "-extfile", "san")  # fmt: skip
     return folder / "ca.crt", folder / "node.crt", folder / "node.key"

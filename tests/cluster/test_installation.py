@@ -52,8 +52,9 @@ def test_a_cluster_where_only_the_package_is():
     equal(packed.keys() - unpacked.keys(), {pathlib.Path("etc/valkey/swim.conf")}, "what only the .deb has: settings")
     check(all(packed[path] == content for path, content in unpacked.items()), "the two packages differ")
     for line in run("tar", "-tvzf", archive).splitlines():
-        mode, owner, *_, path = line.split()
-        check("valkey" in path and owner == "root/root" and mode[1:] in ("rwxr-xr-x", "rw-r--r--"), f"in the archive: {line}")
+        mode, owner, *_, path = line.partition(" -> ")[0].split()
+        usual = mode[1:] in ("rwxr-xr-x", "rw-r--r--") or mode.startswith("l")
+        check("valkey" in path and owner == "root/root" and usual, f"in the archive: {line}")
     needs_libc_alone(root / "usr/lib/valkey/modules/libvalkey_swim.so")
 
     for program in (PACKAGED / "valkey-server", pathlib.Path("/usr/bin/env")):
@@ -78,6 +79,18 @@ def test_a_cluster_where_only_the_package_is():
         check(status.stdout.startswith("AT RISK"), f"shards without replicas: {status}")
 
 
+@pytest.mark.parametrize("package", ["deb", "archive"])
+def test_the_tool_runs_from_the_package_under_all_its_names(package):
+    deb, archive = packages()
+    root = new_folder()
+    run(*(("dpkg-deb", "-x", deb, root) if package == "deb" else ("tar", "-xzf", archive, "-C", root)))
+    equal(list(root.rglob("__pycache__")), [], "compiled files in the package")
+    for command in ("status", "top", "metrics", "switch"):
+        for words in (["valkey-swim", command], [f"valkey-swim-{command}"]):
+            usage = run(root / "usr/bin" / words[0], *words[1:], "--help", cwd=root)
+            check(usage.startswith(f"usage: {' '.join(words)} "), usage)
+
+
 def test_settings_survive():
     """Of whoever installs twice, and with a umask that lets nobody in."""
     needs_build_folder()
@@ -86,6 +99,8 @@ def test_settings_survive():
     install = ["cmake", "--install", MODULE.parent]
     run(*install, umask=0o027, env={**os.environ, "DESTDIR": str(root)})
     equal((root / "usr/lib/valkey/modules").stat().st_mode & 0o777, 0o755, "the module's folder")
+    closed = [path for path in (root / "usr/share/valkey-swim").glob("**") if path.stat().st_mode & 0o777 != 0o755]
+    equal(closed, [], "folders of the tool that other users cannot read")
     settings.write_text("# mine\n")
     run(*install, env={**os.environ, "DESTDIR": str(root)})
     equal(settings.read_text(), "# mine\n", "the operator's settings")
@@ -97,7 +112,8 @@ def test_the_image():
     _, archive = packages()
     root = new_folder()
     run("tar", "-xzf", archive, "-C", root)
-    steps = dict(re.findall(r"^(RUN|CMD) (.*)", (ROOT / "packaging/Containerfile").read_text(), re.M))
+    after_unpacking = (ROOT / "packaging/Containerfile").read_text().partition("\nADD ")[2]
+    steps = dict(re.findall(r"^(RUN|CMD) (.*)", after_unpacking, re.M))
     step = steps["RUN"].replace(" /", f" {root}/")
     run("sh", "-c", step)
     settings = json.loads(steps["CMD"])[-1]

@@ -66,6 +66,11 @@ def test_the_demo_gets_only_what_it_needs(machine):
     assert machine.calls("apt-get .* download (.*)") == ["valkey-server valkey-tools"]
 
 
+def test_the_operators_tool_runs_after_the_smallest_setup(machine):
+    assert machine.setup("--for", "demo").returncode == 0
+    assert machine.installed() >= {"python3", "python3-redis", "python3-prometheus-client"}
+
+
 def test_installed_packages_are_not_upgraded(machine):
     assert machine.setup(missing="ccache").returncode == 0
     assert machine.installed() == {"ccache"}

@@ -1,0 +1,1 @@
+"""The command `metrics`, which is the Prometheus exporter."""

@@ -1,0 +1,1 @@
+"""The commands `status` and `top`, which show the health of a cluster."""

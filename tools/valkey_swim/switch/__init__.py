@@ -1,0 +1,1 @@
+"""The command `switch`, which guides the migration to the module and back."""

@@ -1,0 +1,87 @@
+"""The command line of `switch`."""
+from __future__ import annotations
+
+import argparse
+import sys
+
+from ..connection import Access
+from ..errors import Failure
+from ..options import access_of, add_access_options
+from .advice import Outcome
+from .nodes_conf import nodes_conf
+from .survey import survey
+from .takeover import hand_back, take_over
+from .way_back import advise_back
+from .way_forward import advise_forward
+
+DESCRIPTION = """\
+Guides the migration of a native cluster to valkey-swim, or of a primary with Sentinels to a set, in place, and the way back. It
+examines the servers and prints the next step. Run it again after each step, also if you have stopped halfway. It changes nothing
+unless you give --takeover.
+
+Conditions:
+  - A cluster serves only database 0. A set serves all databases.
+  - `save` is on, so that a server leaves its data in its dump when it ends. With `appendonly yes`, all data is copied instead.
+  - The user of the replicas (primaryuser) has +info +client +cluster +config|set +config|get. With +acl|list the other users are
+    copied too, and with +pubsub|numsub a takeover waits for the last Sentinel.
+  - No CLUSTER MIGRATESLOTS runs during the switch. A server with the module crashes on a dump that was saved during one.
+  - tls-cluster has no effect, because the cluster secret encrypts the bus. The default port of the bus is then based on `port`,
+    if that is set.
+  - Each shard has a replica. A new server with the same configuration follows the shard that has the fewest.
+
+If a server dies during the takeover, either nothing has changed, or the takeover finishes by itself.
+  - If an old primary dies and SWIM.FOLLOW says that it is waited for, start it again as it was. Alternatively, SWIM.FOLLOW
+    TAKEOVER FORCE continues with the data of its replica, and says what may be missing. After FORCE, never start it as it was.
+  - If a follower dies, start it again. Until then its primary may hold writes, which CLIENT UNPAUSE ends. If that primary was
+    already closed, the follower had the only copy that counts, and continues from its last dump.
+
+exit code: 0  the migration is complete
+           1  the next step was printed
+           2  something stands in the way
+           3  no server answered"""
+
+
+def make_parser(program: str) -> argparse.ArgumentParser:
+    parser = argparse.ArgumentParser(prog=program, description=DESCRIPTION, formatter_class=argparse.RawDescriptionHelpFormatter)
+    add = parser.add_argument
+    add("servers", nargs="+", metavar="HOST:PORT", help="some of the servers, with or without the module")
+    add("--takeover", action="store_true", help="move all slots, if everything is ready")
+    add("--set", action="store_true", help="make a set of standalone servers, even if no Sentinel watches them")
+    add("--back", action="store_true", help="return to servers without the module; SENTINEL_AUTH holds the Sentinels' password")
+    add("--nodes-conf", metavar="HOST:PORT", help="print the file that this server needs on the way back")
+    add_access_options(parser)
+    return parser
+
+
+def guide(options: argparse.Namespace, access: Access, program: str) -> Outcome:
+    deployment = survey(options.servers, access)
+    if not deployment.answering():
+        print("nobody answers: " + "; ".join(f"{server.address}: {server.problem}" for server in deployment.servers))
+        return Outcome.NO_ANSWER
+    if options.nodes_conf:
+        print(nodes_conf(options.nodes_conf, deployment))
+        return Outcome.DONE
+    if options.takeover:
+        print(hand_back(deployment, access, program) if options.back else take_over(deployment, access), flush=True)
+        deployment = survey([server.address for server in deployment.answering()], access)
+    for server in deployment.servers:
+        print(f"{server.address:24} {server.kind.value}{': ' + server.problem if server.problem else ''}")
+    advice = advise_back(deployment, program) if options.back else advise_forward(deployment, options.set, program)
+    print(advice.text)
+    return advice.outcome
+
+
+def switch(program: str, arguments: list[str]) -> int:
+    parser = make_parser(program)
+    options = parser.parse_args(arguments)
+    errors = sys.stderr if options.nodes_conf else sys.stdout  # The output of --nodes-conf is redirected into a file.
+    try:
+        access = access_of(parser, options)
+    except Failure as failure:
+        print(failure, file=errors)
+        return Outcome.NO_ANSWER
+    try:
+        return guide(options, access, program)
+    except Failure as failure:
+        print(failure, file=errors)
+        return Outcome.OBSTACLE

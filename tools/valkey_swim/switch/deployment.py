@@ -1,0 +1,92 @@
+"""What the servers looked like when they were examined. Advice is computed from these values alone, without any connection."""
+from __future__ import annotations
+
+import dataclasses
+import enum
+from typing import Any, Iterable, NamedTuple
+
+
+class Kind(enum.Enum):
+    """The values are shown to the operator."""
+
+    SILENT = "silent"
+    NATIVE_PRIMARY = "native primary"
+    NATIVE_REPLICA = "native replica"
+    FOLLOWER = "follower"  # It runs the module, and replicates a primary of the old deployment.
+    MEMBER = "member"
+    ARBITER = "arbiter"
+
+
+class NodeLine(NamedTuple):
+    """A line of CLUSTER NODES."""
+
+    id: str
+    endpoint: str
+    flags: list[str]
+    primary_id: str  # A primary has "-" here.
+    link: list[str]  # These are the times of the last ping and pong, the epoch, and the state of the link.
+    slots: list[str]
+
+    @property
+    def address(self) -> str:
+        return self.endpoint.partition("@")[0]
+
+
+@dataclasses.dataclass
+class Server:
+    address: str
+    kind: Kind = Kind.SILENT
+    problem: str = ""  # It says why the server counts as silent.
+    standalone: bool = False  # Its clients do not use the cluster protocol.
+    replication: dict[str, str] = dataclasses.field(default_factory=dict)  # INFO replication
+    nodes: list[NodeLine] = dataclasses.field(default_factory=list)
+    neighbours: list[str] = dataclasses.field(default_factory=list)  # These are all addresses that the server mentions.
+    sentinels: dict[str, str] = dataclasses.field(default_factory=dict)  # It maps their addresses to their name for this primary.
+
+    # Only a server without the module has these.
+    obstacles: list[str] = dataclasses.field(default_factory=list)
+    other_databases: list[str] = dataclasses.field(default_factory=list)  # These are the ones with keys, apart from db0.
+    shard_id: str = ""
+
+    # Only a server with the module has these.
+    follow_setting: list[str] = dataclasses.field(default_factory=list)  # swim.follow
+    follow_report: dict[str, Any] = dataclasses.field(default_factory=dict)  # SWIM.FOLLOW JSON
+
+    @property
+    def is_primary(self) -> bool:
+        return self.replication.get("role") == "master"
+
+    @property
+    def has_slots(self) -> bool:
+        return any("myself" in node.flags and node.slots for node in self.nodes)
+
+    def has_data_of(self, other: Server) -> bool:
+        return other.replication["master_replid"] in (self.replication["master_replid"], self.replication["master_replid2"])
+
+
+@dataclasses.dataclass(frozen=True)
+class Deployment:
+    servers: list[Server]  # They are sorted by address.
+
+    def of_kind(self, *kinds: Kind) -> list[Server]:
+        return [server for server in self.servers if server.kind in kinds]
+
+    def answering(self) -> list[Server]:
+        return [server for server in self.servers if server.kind is not Kind.SILENT]
+
+    def sentinels(self) -> dict[str, str]:
+        return {address: name for server in self.servers for address, name in server.sentinels.items()}
+
+    def serving(self) -> list[Server]:
+        """Returns the primaries that run the module and have slots."""
+        return [server for server in self.of_kind(Kind.MEMBER) if server.has_slots]
+
+    def successors_of(self, primary: Server) -> list[Server]:
+        """Returns the native servers that have the primary's data. One that has already taken over comes first."""
+        natives = self.of_kind(Kind.NATIVE_PRIMARY) + self.of_kind(Kind.NATIVE_REPLICA)
+        return [server for server in natives
+                if server.has_data_of(primary) and server.replication.get("master_link_status") != "down"]
+
+
+def list_addresses(servers: Iterable[Server]) -> str:
+    return ", ".join(server.address for server in servers)

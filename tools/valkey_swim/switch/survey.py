@@ -1,0 +1,107 @@
+"""Finds all servers and Sentinels of a deployment, and examines them. It changes nothing."""
+from __future__ import annotations
+
+import collections
+import contextlib
+import json
+import time
+
+from ..connection import Access, Connection
+from ..errors import Failure
+from .deployment import Deployment, Kind, NodeLine, Server
+from .preflight import server_obstacles
+
+CONNECT_TIMEOUT_S = 5
+REPLY_TIMEOUT_S = 25  # A server replies to a takeover only when it is over.
+HELLO_CHANNEL = "__sentinel__:hello"
+HELLO_WAIT_S = 3  # Sentinels announce themselves every two seconds.
+
+
+def connect(address: str, access: Access) -> Connection:
+    return Connection(address, access, CONNECT_TIMEOUT_S, REPLY_TIMEOUT_S)
+
+
+def survey(addresses: list[str], access: Access) -> Deployment:
+    """Examines these servers, and all that can be found through them."""
+    found: dict[str, Server] = {}
+    waiting = collections.deque(addresses)
+    while waiting:
+        address = waiting.popleft()
+        if address in found:
+            continue
+        server = found[address] = Server(address)
+        try:
+            with connect(address, access) as connection:
+                examine(server, connection)
+        except (Failure, ValueError) as problem:
+            server.problem = str(problem)
+        waiting += server.neighbours
+    return Deployment(sorted(found.values(), key=lambda server: server.address))
+
+
+def examine(server: Server, connection: Connection) -> None:
+    """Fills in the server's fields. The kind is set last, so a server that fails halfway counts as silent."""
+    server.replication = connection.fields("INFO", "replication")
+    server.standalone = connection.fields("INFO", "cluster").get("cluster_enabled") != "1"
+    if "role" not in server.replication:
+        raise Failure("this is a Sentinel: name a server that it watches")
+    has_module = bool(connection.fields("INFO", "swim"))
+    cluster_command = "SWIM.CLUSTER" if server.standalone else "CLUSTER"
+    kind = examine_with_module(server, connection, cluster_command) if has_module else examine_native(server, connection)
+    server.follow_setting = connection.setting("swim.follow").replace(",", " ").split()
+    if has_module or not server.standalone:
+        server.nodes = parse_nodes(connection.ask(cluster_command, "NODES"))
+    neighbours = server.follow_setting + [node.address for node in server.nodes]
+    if server.standalone and kind is not Kind.ARBITER and (server.is_primary or not has_module):
+        neighbours += replication_neighbours(server.replication)
+        if server.is_primary:
+            server.sentinels = listen_for_sentinels(connection)
+    server.neighbours = [address for address in neighbours if not address.startswith(":") and not address.endswith(":0")]
+    server.kind = kind
+
+
+def examine_native(server: Server, connection: Connection) -> Kind:
+    server.obstacles = server_obstacles(connection)
+    server.other_databases = [name for name in connection.fields("INFO", "keyspace") if name != "db0"]
+    if not server.standalone:
+        server.shard_id = connection.ask("CLUSTER", "MYSHARDID")
+    return Kind.NATIVE_PRIMARY if server.is_primary else Kind.NATIVE_REPLICA
+
+
+def examine_with_module(server: Server, connection: Connection, cluster_command: str) -> Kind:
+    if connection.setting("swim.arbiter") == "yes":
+        return Kind.ARBITER
+    if connection.fields(cluster_command, "INFO").get("swim_follows"):
+        server.follow_report = json.loads(connection.ask("SWIM.FOLLOW", "JSON"))
+        return Kind.FOLLOWER
+    return Kind.MEMBER
+
+
+def parse_nodes(text: str) -> list[NodeLine]:
+    """Leaves out nodes that have no address or have not completed their handshake."""
+    lines = [line.split() for line in text.splitlines()]
+    nodes = [NodeLine(words[0], words[1], words[2].split(","), words[3], words[4:8], words[8:])
+             for words in lines if len(words) >= 8]
+    return [node for node in nodes if not {"noaddr", "handshake"} & set(node.flags)]
+
+
+def replication_neighbours(replication: dict[str, str]) -> list[str]:
+    """Returns the replicas of a primary, or the primary of a replica."""
+    if replication["role"] != "master":
+        return [f"{replication['master_host']}:{replication['master_port']}"]
+    replicas = [dict(field.split("=", 1) for field in text.split(","))
+                for name, text in replication.items() if name.startswith("slave") and text.startswith("ip=")]
+    return [f"{replica['ip']}:{replica['port']}" for replica in replicas]
+
+
+def listen_for_sentinels(connection: Connection) -> dict[str, str]:
+    """Subscribes to the Sentinels' channel, so the connection cannot be used for other commands afterwards."""
+    sentinels: dict[str, str] = {}
+    with contextlib.suppress(Failure):
+        expected = connection.ask("PUBSUB", "NUMSUB", HELLO_CHANNEL)[1]
+        connection.ask("SUBSCRIBE", HELLO_CHANNEL)
+        deadline = time.monotonic() + HELLO_WAIT_S
+        while len(sentinels) < expected and time.monotonic() < deadline:
+            host, port, _, _, name, *_ = connection.receive(HELLO_WAIT_S)[2].split(",")
+            sentinels[f"{host}:{port}"] = name
+    return sentinels
