@@ -91,6 +91,14 @@ def test_the_tool_runs_from_the_package_under_all_its_names(package):
             check(usage.startswith(f"usage: {' '.join(words)} "), usage)
 
 
+def test_the_deb_and_the_image_bring_the_libraries_of_the_tool():
+    needed = {"python3", "python3-redis", "python3-prometheus-client"}
+    depends = run("dpkg-deb", "--field", packages()[0], "Depends")
+    equal(needed - {entry.split()[0] for entry in depends.split(",")}, set(), "what the .deb does not depend on")
+    installed = re.search("apt-get install (.*)", (ROOT / "packaging/Containerfile").read_text())[1]
+    equal(needed - set(installed.split()), set(), "what the image does not install")
+
+
 def test_settings_survive():
     """Of whoever installs twice, and with a umask that lets nobody in."""
     needs_build_folder()
