@@ -1,4 +1,5 @@
-# Alerts on what tools/metrics shows (docs/monitoring.md). critical: clients get errors now. warning: act before they do.
+# Alerts on what `valkey-swim metrics` shows (docs/monitoring.md).
+# critical: clients get errors now. warning: act before they do.
 groups:
   - name: valkey-swim
     rules:
@@ -80,7 +81,7 @@ groups:
         annotations:
           summary: "{{ $labels.node }} does not answer"
           description: >-
-            Start it. If it runs, tools/metrics has printed why it gets no answer (password, TLS, network). If the node is gone
+            Start it. If it runs, `valkey-swim metrics` has printed why it gets no answer (password, TLS, network). If the node is gone
             for good: CLUSTER FORGET it at any other node.
 
       - alert: ValkeyNodeWithoutLease
@@ -100,4 +101,4 @@ groups:
         annotations:
           summary: "There are no metrics of the cluster"
           description: >-
-            None of the other alerts can fire. Start tools/metrics, and look at Status, Targets in Prometheus.
+            None of the other alerts can fire. Start `valkey-swim metrics`, and look at Status, Targets in Prometheus.

@@ -66,7 +66,7 @@ tests:
         eval_time: 14m
         exp_samples: [{labels: '{alertname="ValkeyNodeHalfReached", protocol="udp"}', value: 1}]
 
-  - name: tools/metrics has gone
+  - name: the exporter has gone
     interval: 15s
     input_series: [{series: 'valkey_swim_up{node="n"}', values: '1x4 stale'}]
     promql_expr_test:
