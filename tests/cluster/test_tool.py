@@ -9,7 +9,7 @@ import sys
 
 import pytest
 
-from harness import HOST, LIMIT_FACTOR, ROOT, Cluster, Server, check, equal, main, new_folder, take_port, wait_until
+from harness import HOST, LIMIT_FACTOR, ROOT, Cluster, Server, Skipped, check, equal, main, new_folder, take_port, wait_until
 from test_addresses import certificates
 from test_metrics import Metrics, name_of
 
@@ -93,6 +93,21 @@ def test_a_certificate_of_another_authority_is_accepted_only_with_insecure():
     other_ca, _, _ = certificates(new_folder())
     expect_refused(server, *server.options(other_ca), reason="certificate verify failed")
     expect_accepted(server, *server.options(other_ca), "--insecure", "--sni", "other.test", warnings=0)
+
+
+def test_a_newer_redis_py_sends_no_commands_of_its_own_and_keeps_error_codes():
+    """The image has a newer version than Debian 12."""
+    newer = ROOT / "build/python-redis"
+    if not newer.exists():
+        raise Skipped("no newer redis-py (tools/setup)")
+    server = Server(new_folder(), "alone").start()
+    server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    server.call("ACL", "SETUSER", "watcher", "on", ">secret", "+cluster|info")
+    command = ["env", f"PYTHONPATH={newer}", TOOL, "status", name_of(server), "--user", "watcher", "--pass"]
+    wait_until(lambda: run(*command, "secret").returncode == AT_RISK, "the status of a server without a replica")
+    refused = run(*command, "wrong")
+    check(refused.returncode == NO_ANSWER and "WRONGPASS" in refused.stderr, str(refused))
+    check("setinfo" not in server.call("INFO", "commandstats"), "the library has announced itself")
 
 
 class Top:

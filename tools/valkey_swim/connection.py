@@ -14,8 +14,9 @@ from .errors import ErrorReply, Failure, NoReply
 from .tls import Tls
 
 # Newer versions of redis-py announce themselves with commands that a restricted user may not run, and can default to RESP3.
+# The names are empty because version 7 treats None as a request for the default.
 PLAIN_HANDSHAKE = {
-    name: value for name, value in {"protocol": 2, "lib_name": None, "lib_version": None}.items()
+    name: value for name, value in {"protocol": 2, "lib_name": "", "lib_version": ""}.items()
     if name in inspect.signature(redis.Redis).parameters
 }
 
