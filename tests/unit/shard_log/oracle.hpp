@@ -36,6 +36,15 @@ class Oracle {
   void answered(const NodeId& node, std::uint64_t life, const ProposalDone& done);  // I8
   Revision committed() const { return committed_.empty() ? 0 : committed_.rbegin()->first; }
   std::optional<std::string> value(const std::string& key) const;
+  // Whether a Core that has applied the first revision lacks anything of the second.
+  bool lacks_a_write(Revision applied, Revision settled) const {
+    if (applied == 0) return settled > 0;
+    for (auto revision = applied + 1; revision <= settled; ++revision) {
+      const auto writes = writes_.find(revision);
+      if (writes == writes_.end() || !writes->second.empty()) return true;
+    }
+    return false;
+  }
 
  private:
   std::set<Ballot> released_;

@@ -381,98 +381,99 @@ void World::deliver(std::size_t from, std::size_t to, const Message& message) {
 void World::handle(std::size_t index, const Event& event) {
   auto& node = nodes_[index];
   auto& core = node.core;
-  std::visit(Overloaded{[&](const Updated& update) {
-                          oracle_.updated(node.id, node.life, update);
-                          auto took = Duration{static_cast<std::int64_t>(
-                              rng_.below(static_cast<std::uint64_t>(faults.core_max.ns)))};
-                          if (rng_.chance(faults.slow_core_ppm))
-                            took = Duration{static_cast<std::int64_t>(
-                                rng_.below(static_cast<std::uint64_t>(faults.core_slow.ns)))};
-                          node.core_free = std::max(node.core_free, now_) + took;
-                          const auto life = node.life;
-                          at(node.core_free, [this, index, life, update] {
-                            if (nodes_[index].up && nodes_[index].life == life) core_update(index, update);
-                          });
-                        },
-                        [&](const SettledUpTo& settled) {
-                          for (const auto& other : nodes_) {
-                            if (leased(other) && other.core.applied < settled.revision) {
-                              oracle_.fail("I9: settled at revision " + std::to_string(settled.revision) +
-                                           " while node " + std::to_string(other.id.bytes[0]) + " is OK at " +
-                                           std::to_string(other.core.applied));
-                            }
-                          }
-                          core.settled = std::max(core.settled, settled.revision);
-                          core_evaluate(index);
-                        },
-                        [&](const LeaseUntil& lease) {
-                          if (core.lease <= local(node)) core.right = false;  // a lapse: it counts as new
-                          core.lease = lease.deadline;
-                          const auto configuration_there = node.seat->status().configuration;
-                          const auto* voter = find_voter(configuration_there, node.id);
-                          if (voter != nullptr && voter->role == Role::witness)
-                            oracle_.fail("I13: a witness is leased");
-                          core_evaluate(index);
-                        },
-                        [&](const LeaseLost&) {
-                          core.lease = Instant::long_ago();
-                          core.right = false;
-                        },
-                        [&](const ProposalDone& done) {
-                          oracle_.answered(node.id, node.life, done);
-                          answers_[{index, done.sequence.value}] = done.outcome;
-                          open_.erase({index, node.life, done.sequence.value});
-                          if (core.bid == done.sequence) core.bid.reset();
-                        },
-                        [&](const MembershipDone& done) {
-                          if (done.outcome != contract::Outcome::ok) return;
-                          for (std::size_t i = 0; i < nodes_.size(); ++i) {
-                            auto& asker = nodes_[i];
-                            if (!asker.wants_seat || asker.asking != done.request || !asker.up || !asker.seat)
-                              continue;
-                            asker.asking.reset();
-                            asker.wants_seat = false;
-                            if (asker.core.on) continue;
-                            after(milliseconds(1), [this, i, life = asker.life] {
-                              auto& joined = nodes_[i];
-                              if (!joined.up || !joined.seat || joined.life != life || joined.core.on) return;
-                              joined.core.on = true;
-                              joined.seat->set_has_core(local(joined), true);
-                              drain(i);
-                            });
-                          }
-                        },
-                        [&](const PeerLease& peer) {
-                          const auto& subject = nodes_[index_of(peer.node)];
-                          if (peer.ended && leased(subject))
-                            oracle_.fail("L10: FAIL for node " + std::to_string(peer.node.bytes[0]) +
-                                         " while its lease runs for " +
-                                         std::to_string((subject.core.lease - local(subject)).ms()) + " ms");
-                          for (std::size_t i = 0; i < nodes_.size(); ++i) {  // news spread
-                            if (!nodes_[i].up || cut_[index][i]) continue;
-                            if (peer.ended) {
-                              nodes_[i].core.failed.insert(peer.node);
-                            } else {
-                              nodes_[i].core.failed.erase(peer.node);
-                            }
-                            if (auto_failover) after(microseconds(200), [this, i] { core_consider_bid(i); });
-                          }
-                        },
-                        [&](const SeatEnded&) {
-                          core = FakeCore{};
-                          oracle_.core_restarted(node.id);
-                          after(seconds(1), [this, index, life = node.life] {
-                            auto& gone = nodes_[index];
-                            if (!gone.up || gone.life != life || !gone.seat || gone.wants_seat) return;
-                            if (gone.seat->status().ended) drop_seat(gone);
-                          });
-                        },
-                        [](const LeaderChanged&) {},
-                        [&](const ConfigurationChanged&) {
-                          after(milliseconds(1), [this, index] { core_consider_bid(index); });
-                        },
-                        [](const Released&) {}},
-             event);
+  std::visit(
+      Overloaded{[&](const Updated& update) {
+                   oracle_.updated(node.id, node.life, update);
+                   auto took = Duration{
+                       static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(faults.core_max.ns)))};
+                   if (rng_.chance(faults.slow_core_ppm))
+                     took = Duration{static_cast<std::int64_t>(
+                         rng_.below(static_cast<std::uint64_t>(faults.core_slow.ns)))};
+                   node.core_free = std::max(node.core_free, now_) + took;
+                   const auto life = node.life;
+                   at(node.core_free, [this, index, life, update] {
+                     if (nodes_[index].up && nodes_[index].life == life) core_update(index, update);
+                   });
+                 },
+                 [&](const SettledUpTo& settled) {
+                   for (const auto& other : nodes_) {
+                     if (leased(other) && oracle_.lacks_a_write(other.core.applied, settled.revision)) {
+                       oracle_.fail("I9: settled at revision " + std::to_string(settled.revision) +
+                                    " while node " + std::to_string(other.id.bytes[0]) + " is OK at " +
+                                    std::to_string(other.core.applied));
+                     }
+                   }
+                   core.settled = std::max(core.settled, settled.revision);
+                   core_evaluate(index);
+                 },
+                 [&](const LeaseUntil& lease) {
+                   if (core.lease <= local(node)) core.right = false;  // a lapse: it counts as new
+                   core.lease = lease.deadline;
+                   const auto configuration_there = node.seat->status().configuration;
+                   const auto* voter = find_voter(configuration_there, node.id);
+                   if (voter != nullptr && voter->role == Role::witness)
+                     oracle_.fail("I13: a witness is leased");
+                   core_evaluate(index);
+                 },
+                 [&](const LeaseLost&) {
+                   core.lease = Instant::long_ago();
+                   core.right = false;
+                 },
+                 [&](const ProposalDone& done) {
+                   oracle_.answered(node.id, node.life, done);
+                   answers_[{index, done.sequence.value}] = done.outcome;
+                   open_.erase({index, node.life, done.sequence.value});
+                   if (core.bid == done.sequence) core.bid.reset();
+                 },
+                 [&](const MembershipDone& done) {
+                   if (done.outcome != contract::Outcome::ok) return;
+                   for (std::size_t i = 0; i < nodes_.size(); ++i) {
+                     auto& asker = nodes_[i];
+                     if (!asker.wants_seat || asker.asking != done.request || !asker.up || !asker.seat)
+                       continue;
+                     asker.asking.reset();
+                     asker.wants_seat = false;
+                     if (asker.core.on) continue;
+                     after(milliseconds(1), [this, i, life = asker.life] {
+                       auto& joined = nodes_[i];
+                       if (!joined.up || !joined.seat || joined.life != life || joined.core.on) return;
+                       joined.core.on = true;
+                       joined.seat->set_has_core(local(joined), true);
+                       drain(i);
+                     });
+                   }
+                 },
+                 [&](const PeerLease& peer) {
+                   const auto& subject = nodes_[index_of(peer.node)];
+                   if (peer.ended && leased(subject))
+                     oracle_.fail("L10: FAIL for node " + std::to_string(peer.node.bytes[0]) +
+                                  " while its lease runs for " +
+                                  std::to_string((subject.core.lease - local(subject)).ms()) + " ms");
+                   for (std::size_t i = 0; i < nodes_.size(); ++i) {  // news spread
+                     if (!nodes_[i].up || cut_[index][i]) continue;
+                     if (peer.ended) {
+                       nodes_[i].core.failed.insert(peer.node);
+                     } else {
+                       nodes_[i].core.failed.erase(peer.node);
+                     }
+                     if (auto_failover) after(microseconds(200), [this, i] { core_consider_bid(i); });
+                   }
+                 },
+                 [&](const SeatEnded&) {
+                   core = FakeCore{};
+                   oracle_.core_restarted(node.id);
+                   after(seconds(1), [this, index, life = node.life] {
+                     auto& gone = nodes_[index];
+                     if (!gone.up || gone.life != life || !gone.seat || gone.wants_seat) return;
+                     if (gone.seat->status().ended) drop_seat(gone);
+                   });
+                 },
+                 [](const LeaderChanged&) {},
+                 [&](const ConfigurationChanged&) {
+                   after(milliseconds(1), [this, index] { core_consider_bid(index); });
+                 },
+                 [](const Released&) {}},
+      event);
 }
 
 void World::core_update(std::size_t index, const Updated& update) {
