@@ -39,6 +39,16 @@ void AofMarks::open(const std::string& path, const std::string& folder, const st
   directory_ = working_directory();
   manifest_path_ = folder_ / (name + ".manifest");
   if (const auto marks = read(); !marks.empty()) last_ = marks.front();
+  length_before_load_ = length_of_last_part();
+}
+
+std::uint64_t AofMarks::length_of_last_part() const {
+  const auto manifest = read_manifest();
+  return manifest ? size_of(folder_ / manifest->parts.rbegin()->second).value_or(0) : 0;
+}
+
+void AofMarks::note_load() {
+  if (length_of_last_part() < length_before_load_) close();
 }
 
 // A line is a checksum and the words that it is of.

@@ -27,6 +27,8 @@ class AofMarks {
  public:
   // `folder`, `name`: appenddirname and appendfilename. A missing file has no marks, a damaged mark is none.
   void open(const std::string& path, const std::string& folder, const std::string& name);
+  // If the server has cut a torn command off the file since open(), then more may be missing, and the file is closed.
+  void note_load();
 
   struct Found {
     DataAge age;
@@ -63,6 +65,7 @@ class AofMarks {
   std::optional<AofManifest> read_manifest() const;
   std::optional<std::uint64_t> print_of_base(const AofManifest& manifest) const;
   std::optional<std::uint64_t> print_at(const AofManifest& manifest, const Place& place) const;
+  std::uint64_t length_of_last_part() const;
   bool find_end(bool anew);
   void write_waiting();
   bool write(const Mark& mark, bool first);
@@ -72,6 +75,7 @@ class AofMarks {
   std::optional<std::filesystem::path> directory_;  // of the server, until that changes
   std::optional<AofManifest> manifest_;             // as last seen, at
   std::filesystem::file_time_type manifest_time_;
+  std::uint64_t length_before_load_ = 0;
   Place end_;
   Mark last_;
   std::optional<Mark> waiting_;

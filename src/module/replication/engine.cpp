@@ -238,6 +238,7 @@ void Engine::mark_aof() {
 
 // A release that makes no marks may have gone on with the file, in another shard.
 void Engine::judge_loaded_aof() {
+  aof_marks.note_load();
   const auto found = aof_marks.find();
   loaded_of_ = histories_.newest();
   aof_is_undated_ = !found || (found->goes_on && loaded_of_ && loaded_of_ != found->age.shard);
