@@ -34,6 +34,7 @@ constexpr Mark marks[] = {{"flags", "nofailover", &NodeInfo::no_failover},
                           {"functions", "yes", &NodeInfo::brings_functions},
                           {"announced", "no", &NodeInfo::unannounced},
                           {"saves", "no", &NodeInfo::cannot_save},
+                          {"resumed", "yes", &NodeInfo::resumed},
                           {"loads", "files", &NodeInfo::loads_files}};
 
 std::optional<std::uint16_t> parse_port(std::string_view text) {

@@ -187,7 +187,7 @@ void update_rights(Machine& m) {
   bool may_serve = false;
   if (m.leased() && m.end.phase != EndState::Phase::done) {
     if (m.log.take_up(m.view.self())) m.dirty = true;
-    may_serve = m.log.primary_right() && m.restart.open && !ending;
+    may_serve = m.log.primary_right() && m.restart.open && !ending && !has_stale_state_file(m);
     m.wake_at(m.lease.until);
   }
   const bool outside = may_serve && follows_outside(m);
@@ -261,7 +261,10 @@ void enforce_role(Machine& m) {
   // The server would cut off who waits for REPLICATE's answer as soon as it becomes a replica.
   if (!m.engine.report.is_replica && client_waits_for_move(m)) return;
   if (m.is_replica_role()) return follow(m, m.log.primaryship()->node);
-  if (const auto primary = outside_primary(m)) follow_outside(m, *primary);
+  const auto primary = outside_primary(m);
+  if (!primary) return;
+  if (may_connect_to_source(m)) return follow_outside(m, *primary);
+  detach(m, "the source has to be examined before this server syncs with it");
 }
 
 }  // namespace vswim::core

@@ -71,6 +71,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   info.compares_versions = true;
   info.loads_files = is_loading_files(m);
   if (m.primary_here) info.origin = m.engine.report.origin;
+  info.resumed = m.primary_here && resumed_from_file(m);
   info.deaf = status::is_deaf(m);
   desired[key_text(NodeInfoKey{self})] = node_info_text(info);
   if (!m.primary_here) return desired;

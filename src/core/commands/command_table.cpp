@@ -90,8 +90,9 @@ constexpr std::string_view help_lines[] = {
     "    Take all slots away from this node's shard.",
     "FAILOVER [FORCE|TAKEOVER]",
     "    Make this replica the primary of its shard.",
-    "FOLLOW [JSON|TAKEOVER [FORCE]|END]",
-    "    How far this cluster follows the one of swim.follow; bring its slots here; follow it no more.",
+    "FOLLOW [JSON|TAKEOVER [FORCE]|RESYNC|END]",
+    "    Report on the cluster of swim.follow, take over its slots, accept a source that has lost data, or "
+    "stop following.",
     "FORGET <node-id>",
     "    Remove a node from the whole cluster.",
     "GETKEYSINSLOT <slot> <count>",

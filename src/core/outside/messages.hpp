@@ -21,6 +21,8 @@ struct OutsideOrder {
 };
 
 struct OutsideWord {
+  // The source may be dead in a forced takeover. Then `behind` is counted from this offset, so that followers can be compared.
+  static constexpr std::uint64_t offset_max = 9'000'000'000'000'000'000;
   std::uint64_t number = 0;  // of the order
   Taking::Step reached = Taking::Step::none;
   bool linked = false;               // to whom its shard follows outside,

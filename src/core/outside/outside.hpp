@@ -58,6 +58,11 @@ struct OutsideState {
   bool settled = false;           // this shard has had slots of its own
   bool over = false;              // every slot has had an owner here
   Ticket published;               // whom a set follows
+  // ---- safeguards.cpp ----
+  Instant linked_at = Instant::long_ago();  // when the link to the source was last seen up
+  bool resync = false;                      // A user accepts whatever the source has.
+  bool detached = false;                    // The server waits for the source to be examined.
+  std::string warned;
   // ---- proc_taking.cpp ----
   Taking taking;
   std::string lacking;         // a sentence: what may be missing here since the takeover
@@ -89,6 +94,14 @@ bool looks_for_its_place(const Machine& m);
 std::string follows_text(const Machine& m);  // for CLUSTER INFO; empty: nobody
 // Where clients of the slots are sent that nobody has here; null: nowhere.
 std::shared_ptr<const OutsideRoutes> outside_routes(const Machine& m);
+
+// ---- safeguards.cpp ----
+bool may_connect_to_source(Machine& m);
+std::string why_source_is_refused(const Machine& m);  // It is empty if the source is not refused.
+bool resumed_from_file(const Machine& m);             // for NodeInfo
+bool keeps_newer_copy(Machine& m, const ShardId& place);
+bool awaits_first_look(const Machine& m);
+bool has_stale_state_file(Machine& m);  // This is also true while it cannot be ruled out.
 
 // ---- proc_taking.cpp ----
 void step_taking(Machine& m);

@@ -144,9 +144,14 @@ bool add_replication(OutsideShard& shard, std::string_view info) {
   shard.former_history = info_value(info, "master_replid2");
   shard.offset = parse_number(info_value(info, "master_repl_offset"), number_max).value_or(0);
   shard.followers.clear();
+  shard.keys = 0;
   for (auto line : split(info, '\n')) {
     if (line.ends_with('\r')) line.remove_suffix(1);
     const auto colon = line.find(':');
+    if (line.starts_with("db") && line.find(":keys=") != std::string_view::npos) {
+      const auto fields = line.substr(line.find('=') + 1);
+      shard.keys += parse_number(fields.substr(0, fields.find(',')), number_max).value_or(0);
+    }
     if (!line.starts_with("slave") || colon == std::string_view::npos || colon == 5) continue;
     if (!parse_number(line.substr(5, colon - 5), port_max)) continue;  // slave_repl_offset and the like
     if (auto follower = follower_in(line.substr(colon + 1))) shard.followers.push_back(std::move(*follower));

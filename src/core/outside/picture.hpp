@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/ids.hpp"
+#include "base/time.hpp"
 #include "core/commands/reply.hpp"
 #include "core/engine.hpp"
 #include "core/outside/ports.hpp"
@@ -28,7 +29,7 @@ struct OutsideShard {
   // ---- in its primary's words; nothing while that does not answer ----
   bool answers = false;
   std::string history, former_history;
-  std::uint64_t offset = 0;
+  std::uint64_t offset = 0, keys = 0;
   std::vector<OutsideFollower> followers;
   bool migrates = false;  // An atomic slot migration is under way.
   bool has(std::string_view other) const {
@@ -46,6 +47,7 @@ struct OutsidePicture {
   bool home = false;  // with the same swim.follow, and have all slots: a server belongs in it
   std::vector<std::string> replicas{};  // of a plain primary: those that are no companions
   std::uint64_t sentinels = 0;          // so many watch it
+  Instant asked_at{};                   // Nothing in this picture is older.
 };
 
 // "name:value" in INFO or CLUSTER INFO; empty: it has none of that name.
@@ -59,7 +61,7 @@ bool names_the_same(std::string_view setting, const std::vector<ServerAddress>& 
 
 // By CLUSTER SLOTS; a server that does not tell its own address is where it was `asked`. Absent: that is no such reply.
 std::optional<std::vector<OutsideShard>> outside_shards(const Reply& slots, const ServerAddress& asked);
-// What INFO replication adds. False: it is no primary.
+// What INFO replication keyspace adds. False: it is no primary.
 bool add_replication(OutsideShard& shard, std::string_view info);
 
 // What a server says of its own slots in CLUSTER NODES. Absent: there is no such line.

@@ -113,14 +113,14 @@ void find_place(Machine& m) {
     return look_at(m, std::move(others));
   if (m.settings.arbiter) return;
   const auto place = better_place(m);
-  if (!place || *place == m.view.own_shard() || !may_move(m)) return;
+  if (!place || *place == m.view.own_shard() || !may_move(m) || keeps_newer_copy(m, *place)) return;
   m.note(NoteLevel::notice, "this server has the data of " + m.name_of(*place) + ": becoming its replica");
   move_by_itself(m, *place);
 }
 
 void look_around(Machine& m) {
   auto& s = m.outside;
-  if (s.over && !follows_outside(m)) return;
+  if (s.over && !follows_outside(m) && !awaits_first_look(m)) return;
   for (auto& question : s.watch.step(m.now, m.settings.follow, m.view.self(), s.last_number))
     m.out.questions.push_back(std::move(question));
   m.wake_at(s.watch.next());

@@ -3,6 +3,7 @@
 // by the others (proc_taking.cpp), and what they hold is let go of by itself.
 #include <algorithm>
 #include <map>
+#include <tuple>
 #include <utility>
 
 #include "core/commands/commands.hpp"
@@ -77,7 +78,7 @@ Reply outcome_of(const Takeover& t) {
 // Of those that follow one primary only one may take its slots: who has begun, else who has most.
 void keep_one_for_each(OutsideWords& words) {
   const auto rank = [](const OutsideWord& word) {
-    return std::pair(word.reached == Step::none, word.behind);
+    return std::tuple(word.reached == Step::none, !word.linked, word.behind);
   };
   std::map<std::string, NodeId> best;
   for (const auto& [node, word] : words) {
@@ -197,8 +198,9 @@ void follow_command(Machine& m, const Invocation& call) {
   const bool takeover = a.size() >= 2 && same_word(a[1], "takeover");
   const bool force = takeover && a.size() == 3 && same_word(a[2], "force");
   const bool ends = a.size() == 2 && same_word(a[1], "end");
-  if (!(a.size() == 1 || json || ends || (takeover && (a.size() == 2 || force))))
-    return refuse("ERR syntax error, only JSON, TAKEOVER [FORCE] or END may follow FOLLOW");
+  const bool resyncs = a.size() == 2 && same_word(a[1], "resync");
+  if (!(a.size() == 1 || json || ends || resyncs || (takeover && (a.size() == 2 || force))))
+    return refuse("ERR syntax error, only JSON, TAKEOVER [FORCE], RESYNC or END may follow FOLLOW");
   if (m.settings.follow.empty()) return refuse("ERR swim.follow names no other cluster");
   if (m.outside.ended) return refuse("ERR this server follows nobody any more: SWIM.FOLLOW END");
   if (ends) {
@@ -206,6 +208,13 @@ void follow_command(Machine& m, const Invocation& call) {
     m.outside.ended = true;
     m.dirty = true;
     m.note(NoteLevel::notice, "a user says that this server is to follow nobody outside any more");
+    return m.reply(call.ticket, Reply::ok());
+  }
+  if (resyncs) {
+    if (why_source_is_refused(m).empty())
+      return refuse("ERR this server has not refused the data of its source");
+    m.outside.resync = true;
+    m.note(NoteLevel::warning, "SWIM.FOLLOW RESYNC: the data of the source replaces the data of this server");
     return m.reply(call.ticket, Reply::ok());
   }
   if (!takeover) return tell(m, call, json);

@@ -201,7 +201,10 @@ OutsideWord outside_word(const Machine& m, std::uint64_t number) {
   const auto primary = follows_outside(m) && !s.taking.idle() ? s.taking.what().primary : outside_primary(m);
   if (!primary) return word;
   word.primary = primary->text();
-  if (s.taking.idle()) word.obstacle = setup_obstacle(m);
+  if (s.taking.idle()) {
+    const auto refusal = why_source_is_refused(m);
+    word.obstacle = refusal.empty() ? setup_obstacle(m) : refusal;
+  }
   const auto& engine = m.engine.report;
   // This is checked again while writes are paused, so no such key can slip in.
   if (engine.uses_other_databases && word.obstacle.empty() && word.trouble.empty())
@@ -228,7 +231,9 @@ void on_outside_order(Machine& m, const NodeId& from, const OutsideOrder& order)
     s.asked = order.number;
     s.told = s.taking.reached();
   }
-  const auto word = outside_word(m, order.number);
+  auto word = outside_word(m, order.number);
+  if (order.force)
+    word.behind = OutsideWord::offset_max - std::max(m.copy.version().offset, m.engine.report.offset);
   if (from == m.view.self()) return on_outside_word(m, from, word);
   m.operate(contract::SendToCore{from, encode_outside(word)});
 }

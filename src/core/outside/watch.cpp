@@ -25,7 +25,7 @@ const Commands all = {
     who[0], who[1], who[2], who[3], {"CLUSTER", "SLOTS"}, {"CLUSTER", "SHARDS"}, {"CLUSTER", "NODES"}};
 constexpr std::size_t info_at = 0, cluster_at = 1, setting_at = 2, id_at = 3, map_at = 4, shards_at = 5,
                       nodes_at = 6;
-const Commands replication = {{"INFO", "replication"}};
+const Commands replication = {{"INFO", "replication", "keyspace"}};
 const Commands replication_and_sentinels = {replication[0], {"PUBSUB", "NUMSUB", "__sentinel__:hello"}};
 
 const Commands replication_and_migrations = {replication[0], {"CLUSTER", "GETSLOTMIGRATIONS"}};
@@ -82,7 +82,10 @@ std::vector<OutsideQuestion> OutsideWatch::step(Instant now, const std::vector<S
     questions.push_back({number, at, commands, patience, false});
   };
   self_ = self;
-  if (phase_ == Phase::resting && now >= next_round_) begin(named);
+  if (phase_ == Phase::resting && now >= next_round_) {
+    began_ = now;
+    begin(named);
+  }
   while (phase_ != Phase::resting && open_.empty()) {
     if (phase_ == Phase::sources) {
       if (next_picture_ || sources_.empty()) {
@@ -108,11 +111,16 @@ std::vector<OutsideQuestion> OutsideWatch::step(Instant now, const std::vector<S
 void OutsideWatch::finish(Instant now) {
   if (next_picture_) {
     picture_ = std::exchange(next_picture_, std::nullopt);
+    picture_->asked_at = began_;
     trouble_.clear();
   }
   ++rounds_;
   phase_ = Phase::resting;
   next_round_ = now + (picture_ ? interval : interval_without);
+}
+
+void OutsideWatch::look_again_after(Instant change) {
+  if (began_ <= change) next_round_ = std::min(next_round_, change + milliseconds(1));
 }
 
 bool OutsideWatch::on_answer(Instant, const OutsideAnswer& answer) {

@@ -26,6 +26,7 @@ class OutsideWatch {
   std::vector<OutsideQuestion> step(Instant now, const std::vector<ServerAddress>& named, const NodeId& self,
                                     std::uint64_t& number);
   bool on_answer(Instant now, const OutsideAnswer& answer);  // true: it was one of its own
+  void look_again_after(Instant change);  // The next round begins early if the last one began before this.
   Instant next() const { return phase_ == Phase::resting ? next_round_ : Instant::never(); }
 
   const std::optional<OutsidePicture>& picture() const { return picture_; }
@@ -59,7 +60,7 @@ class OutsideWatch {
   std::vector<ServerAddress> named_;
   NodeId self_;
   std::string trouble_;
-  Instant next_round_{};
+  Instant began_{}, next_round_{};
   Phase phase_ = Phase::resting;
   std::uint64_t rounds_ = 0;
 };

@@ -1,0 +1,140 @@
+#!/usr/bin/python3
+"""A migration keeps the best copy, and one primary, when servers restart at a bad moment or with the files of an earlier attempt."""
+import shutil
+
+import pytest
+
+from harness import Cluster, check, equal, main, wait_until
+from test_follow import ON_DISK, command_takeover, follow, follows, list_of, native_cluster, restart_with_module, wait_ready
+
+pytestmark = pytest.mark.module_only("from plain servers to the module")
+
+PLAIN = ON_DISK | {"cluster-enabled": "no", "swim.slots": "no", "repl-diskless-sync-delay": 0}
+
+
+def fill(server, prefix):
+    server.call("MSET", *(word for number in range(100) for word in (f"{prefix}{number}", "value")))
+
+
+def end(server):
+    server.terminate()
+    server.wait_exit()
+
+
+def start_plain(server, primary=None):
+    server.native = True
+    server.start()
+    if primary:
+        server.call("REPLICAOF", *primary.address)
+        wait_until(lambda: follows(server, primary), f"{server} follows {primary}")
+
+
+def source_and_follower():
+    """Both have 200 keys in memory, and the follower has 100 of them in its dump."""
+    source, follower = servers = Cluster(2, config=PLAIN)
+    for server in servers:
+        server.config["swim.follow"] = list_of(servers)
+    start_plain(source)
+    fill(source, "old")
+    source.call("SAVE")
+    start_plain(follower, source)
+    restart_with_module(follower)
+    wait_ready([follower])
+    fill(source, "new")
+    wait_until(lambda: follower.call("DBSIZE") == 200, "the follower has all keys")
+    return source, follower
+
+
+def wait_for_log(server, text):
+    wait_until(lambda: text in server.log(), f"{server} logs {text!r}")
+
+
+@pytest.mark.parametrize("choice", ["keep", "discard"])
+def test_a_follower_keeps_its_keys_when_the_source_restarts_empty(choice):
+    source, follower = source_and_follower()
+    check("has not refused" in str(follower.ask("SWIM.FOLLOW", "RESYNC")), "RESYNC is refused while all is well")
+    source.kill()
+    (source.folder / "dump.rdb").unlink()
+    source.start().call("SET", "first", "write")
+    wait_for_log(follower, "has restarted with")
+    check("SWIM.FOLLOW RESYNC" in str(follow(follower)["missing"]), "the report names the choice")
+    equal(follower.call("DBSIZE"), 200, "the keys of the follower")
+    if choice == "keep":
+        source.kill()
+        check(command_takeover(follower, "FORCE").startswith("OK"), "the takeover is accepted")
+        wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
+        equal(follower.call("DBSIZE"), 201, "the keys of the new primary")
+    else:
+        equal(follower.call("SWIM.FOLLOW", "RESYNC"), "OK", "RESYNC")
+        wait_ready([follower])
+        equal(follower.call("DBSIZE"), 1, "the keys of the follower")
+
+
+def test_a_follower_reconnects_to_a_source_that_restarts_with_its_data():
+    source, follower = source_and_follower()
+    end(source)
+    source.start().call("SET", "one", "more")
+    wait_until(lambda: follower.call("DBSIZE") == 201, "the follower has the new key")
+
+
+@pytest.mark.parametrize("attempt", range(3))
+def test_a_forced_takeover_chooses_the_follower_with_the_newest_copy(attempt):
+    """The old primary comes back as a second follower, with an old dump. Node ids, which are random, must not decide."""
+    with native_cluster(5, pairs=[(3, 0), (4, 1)]) as cluster:
+        old, newest = cluster[0], cluster[3]
+        old.call("SET", "{b}old", attempt)
+        old.call("SAVE")
+        for server in cluster:
+            server.call("CONFIG", "SET", "cluster-node-timeout", 86_400_000)
+        for server in newest, cluster[4]:  # The old primary finds the others through the follower of a living shard.
+            restart_with_module(server)
+        wait_until(lambda: newest.cluster_info()["cluster_known_nodes"] == "2", "the followers have met")
+        old.call("SET", "{b}new", attempt)
+        wait_until(lambda: newest.call("DBSIZE") == 2, "the follower has both keys")
+        old.kill()
+        old.native = False
+        old.start()
+        wait_until(lambda: old.cluster_info()["swim_follows"] == f"{old.host}:{old.port}", "it follows its own address")
+        wait_until(lambda: newest.cluster_info()["cluster_known_nodes"] == "3", "the old primary has joined")
+        newest.connect().send(["SWIM.FOLLOW", "TAKEOVER", "FORCE"])
+        (primary,) = wait_until(lambda: [s for s in (old, newest) if s.role() == "master"], "one of them takes over")
+        equal(primary.call("DBSIZE"), 2, f"the keys of {primary}")
+
+
+def test_the_old_primary_keeps_its_data_when_the_new_one_has_crashed():
+    old, new = source_and_follower()
+    equal(command_takeover(new), "OK", "the takeover")
+    new.kill()
+    new.start()
+    wait_until(lambda: new.role() == "master", "the new primary resumes from its dump")
+    restart_with_module(old)
+    wait_for_log(old, "has restarted with an older copy")
+    equal(old.call("DBSIZE"), 200, "the keys of the old primary")
+    for server in old, new:
+        end(server)
+    shutil.copy(old.folder / "dump.rdb", new.folder)
+    for server in new, old:
+        server.start()
+    wait_until(lambda: follows(old, new) and new.call("DBSIZE") == 200, "both have all keys")
+
+
+def test_a_state_file_from_an_earlier_migration_makes_no_second_primary():
+    source, follower = source_and_follower()
+    equal(command_takeover(follower), "OK", "the takeover")
+    restart_with_module(source)
+    wait_until(lambda: follows(source, follower), "the old primary follows")
+    for server in source, follower:
+        end(server)
+    start_plain(source)
+    source.call("REPLICAOF", "NO", "ONE")
+    start_plain(follower, source)
+    restart_with_module(follower)
+    wait_for_log(follower, "its state file is from an earlier migration")
+    check(follower.ask("SET", "key", "value") != "OK", "only the plain primary takes writes")
+    end(follower)
+    (follower.folder / "nodes.conf.swim").unlink()
+    wait_ready([follower.start()])
+
+
+if __name__ == "__main__":
+    main()
