@@ -29,6 +29,13 @@ std::optional<ShardId> own_place(Machine& m, const Picture& picture) {
   return chosen.begin()->second;
 }
 
+// A member at whose address another server runs by now cannot come back.
+bool may_get_a_member_back(const Machine& m, const ShardId& shard) {
+  return std::ranges::any_of(m.view.members_of(shard), [&](const NodeId& node) {
+    return !m.view.is_alive(node) && !successor_of(m, *m.view.member(node));
+  });
+}
+
 void ask_for_place(Machine& m) {
   auto& f = m.formation;
   const auto primary = m.view.primary_of(*f.place);
@@ -56,8 +63,7 @@ void fill_vacancy(Machine& m) {
   if (place != f.place) f.place_since = m.now;
   f.place = place;
   if (!place) return;
-  const auto lacking = std::ranges::find(picture.shards, *place, &PlacedShard::shard);
-  if (lacking->bereaved && m.now < f.place_since + may_come_back) return;
+  if (may_get_a_member_back(m, *place) && m.now < f.place_since + may_come_back) return;
   ask_for_place(m);
 }
 
