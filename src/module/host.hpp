@@ -147,6 +147,7 @@ class Host {
   void after_beat();
   bool pulse(Instant now);
   void script_is_slow(Instant now);
+  void give_vote_away();
   void feed_core(Instant now);
   void report_engine(Instant now);
   void pump();

@@ -1,6 +1,10 @@
 // What the server tells the host of itself: settings, writes, loads, roles, other modules and its end.
+#include <algorithm>
+#include <chrono>
 #include <cstdlib>
+#include <limits>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "module/host.hpp"
@@ -129,6 +133,20 @@ bool Host::abort_shutdown() {
   return true;
 }
 
+// SHUTDOWN NOW, and a shutdown during a load or a script, come here without a handover. The vote must not end with this server all
+// the same, because it leaves no keeper behind. The server runs no more commands, so Core need not know.
+void Host::give_vote_away() {
+  const Ticket ticket{std::numeric_limits<std::int64_t>::max()};
+  node_->submit(contract::ReleaseLease{ticket});
+  const auto is_answer = [&](const contract::Event& event) {
+    const auto* done = std::get_if<contract::Completed>(&event);
+    return done != nullptr && done->ticket == ticket;
+  };
+  const Instant limit = runtime::instant_now() + core::Core::graceful_end_limit;
+  while (runtime::instant_now() < limit && std::ranges::none_of(node_->drain_events(), is_answer))
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+}
+
 void Host::shutting_down() {
   if (!node_) return;
   engine_.mark_aof();
@@ -136,6 +154,9 @@ void Host::shutting_down() {
   const auto primaryship = settings_.dump_path() == loaded_from_ ? core_.primaryship() : std::nullopt;
   if (const auto storage = orderly_end_.saved_to(api_, ctx_, filter_.ends_by_force); primaryship && storage)
     orderly_end_.write(*primaryship, *storage);
+  // A primary that still serves has yet to send its last writes, which a successor should not miss.
+  const bool serves = core_.routing().primary_here && runtime::instant_now() < core_.routing().lease_until;
+  if (graceful_.state() == GracefulEnd::State::running && !serves) give_vote_away();
   node_->stop(false);
   node_.reset();
   ended_ = true;

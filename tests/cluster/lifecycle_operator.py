@@ -171,6 +171,14 @@ class Operator:
     def by_sigterm(self, servers):
         for server in servers:
             server.process.terminate()
+        self.await_end(servers)
+
+    def by_shutdown_now(self, servers):
+        for server in servers:
+            attempt(server, "SHUTDOWN", "NOW")
+        self.await_end(servers)
+
+    def await_end(self, servers):
         deadline = time.monotonic() + GRACE_PERIOD_S
         while any(server.alive() for server in servers) and time.monotonic() < deadline:
             time.sleep(0.01)
@@ -221,6 +229,9 @@ class Operator:
 
     def stop(self, server):
         self.take_down([server], self.by_sigterm)
+
+    def stop_now(self, server):
+        self.take_down([server], self.by_shutdown_now)
 
     def kill(self, server):
         self.take_down([server], self.by_sigkill)

@@ -191,8 +191,8 @@ void await_sync(Machine& m) {
 void start_graceful_end(Machine& m, bool failover_asked) {
   if (m.end.phase != Phase::idle) return;
   m.end.failover_asked = failover_asked;
-  if (m.settings.rebalance && is_to_be_primary(m)) {
-    m.end.phase = Phase::courted;  // all are told to end: who is named has slots to give away
+  if (is_to_be_primary(m)) {
+    m.end.phase = Phase::courted;  // If it is named, it has to hand over in its turn.
     m.end.limit = m.in(retry_after);
     return;
   }
