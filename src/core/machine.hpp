@@ -349,7 +349,7 @@ void on_report_while_handing_over(Machine& m);
 void step_hand_over(Machine& m);
 
 // ---- proc_failing_disk.cpp ----
-bool cannot_save(const Machine& m);
+bool lacks_room(const Machine& m);
 void step_failing_disk(Machine& m);
 
 // ---- proc_manual_failover.cpp ----

@@ -33,7 +33,7 @@ constexpr Mark marks[] = {{"flags", "nofailover", &NodeInfo::no_failover},
                           {"compares", "versions", &NodeInfo::compares_versions},
                           {"functions", "yes", &NodeInfo::brings_functions},
                           {"announced", "no", &NodeInfo::unannounced},
-                          {"saves", "no", &NodeInfo::cannot_save},
+                          {"saves", "no", &NodeInfo::lacks_room},
                           {"resumed", "yes", &NodeInfo::resumed},
                           {"loads", "files", &NodeInfo::loads_files}};
 

@@ -39,7 +39,7 @@ struct NodeInfo {
   bool names_keys = false;     // that MIGRATE moves, and a KeysQuestion
   bool takes_strings = false;  // as they are, beside dumps, when slots move (MovedKey)
   bool unannounced = false;    // The Sentinel port does not list it among the replicas.
-  bool cannot_save = false;     // It would refuse writes as a primary, because its disk or its memory is full.
+  bool lacks_room = false;     // It would refuse writes as a primary, because its disk or its memory is full.
   bool deaf = false;           // no datagrams come to its bus port
   bool takes_wishes = false;   // it knows FailoverWish
   bool compares_versions = false;  // It understands the DataVersion in messages.
@@ -55,7 +55,7 @@ struct NodeInfo {
   std::uint16_t sentinel_port = 0;
   std::uint64_t loaded_reign = 0;  // while it has only what it loaded (EngineReport)
   // Among equal copies, a server that lacks room is the last to take over.
-  std::uint32_t rank() const { return cannot_save ? UINT32_MAX : priority; }
+  std::uint32_t rank() const { return lacks_room ? UINT32_MAX : priority; }
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;
 };
 

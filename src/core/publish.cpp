@@ -66,7 +66,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
     info.brought = m.engine.report.loaded;
     if (info.brought.known()) info.brought_from = m.engine.report.loaded_of.value_or(ShardId{});
   }
-  info.cannot_save = cannot_save(m);
+  info.lacks_room = lacks_room(m);
   info.loaded_reign = standing_reign(m);
   info.compares_versions = true;
   info.loads_files = is_loading_files(m);

@@ -67,12 +67,16 @@ def test_the_last_server_serves_after_two_shutdowns_at_once(arbiters):
         primary = data.primary()
         other = data.arbiters[0] if arbiters else data.replicas()[turn // 2]
         stopping = [primary, other] if turn % 2 else [other, primary]
+        (last,) = set(data.all) - set(stopping)
+        busy = last.connect()
+        busy.send(["DEBUG", "SLEEP", 0.3])  # The primary then prefers the other replica as its successor.
+        primary.call("SET", "turn", turn)
         for server in stopping:
             server.process.terminate()
         equal([server.wait_exit() for server in stopping], [0, 0], "the exit codes")
-        (last,) = data.running()
-        wait_until(lambda: last.role() == "master", "the last server is primary")
+        wait_until(lambda s=last: s.role() == "master", "the last server is primary")
         still_serves(last)
+        equal(last.call("GET", "turn"), str(turn), "the last write")
         wait_verdict(data.start().primary(), "ok")
 
 
@@ -154,6 +158,10 @@ def test_a_server_that_is_replaced_under_its_announced_name_is_forgotten():
     wait_until(lambda: len(primary.call("SWIM.CLUSTER", "NODES").splitlines()) == 3, "the old one is forgotten", 90)
 
 
+def fill_memory(server):
+    server.call("CONFIG", "SET", "maxmemory", "100kb")
+
+
 def fill_disk(server):
     """A dump cannot replace a folder."""
     (server.folder / "dump.rdb").unlink(missing_ok=True)
@@ -186,11 +194,12 @@ def test_a_primary_that_cannot_save_hands_over_but_never_to_a_full_disk():
 
 
 @pytest.mark.parametrize("leave", [shut_down, Server.kill])
-def test_a_replica_that_cannot_save_is_the_last_choice(leave):
+@pytest.mark.parametrize("fill", [fill_disk, fill_memory])
+def test_a_replica_that_lacks_room_is_the_last_choice(fill, leave):
     data = ready_set(config=DUMPS | {"replica-ignore-disk-write-errors": "yes", "repl-ping-replica-period": 50})
     primary, (full, healthy) = data.primary(), data.replicas()
     full.call("CONFIG", "SET", "replica-priority", 1)
-    fill_disk(full)
+    fill(full)
     for server in data.all:
         wait_verdict(server, "at-risk", "replica-refuses")
     still_serves(primary)  # Gossip has had its time, too.
@@ -239,6 +248,84 @@ def test_shutdown_ends_a_server_that_is_loading():
     wait_until(lambda: primary.fields("INFO", "persistence")["loading"] == "1", "it loads")
     primary.connect().send(["SHUTDOWN"])
     equal(primary.wait_exit(), 0, "the exit code")
+
+
+@pytest.mark.parametrize("way", ["now", "while loading"])
+def test_replicas_that_end_without_a_handover_give_their_votes_away(way):
+    data = ready_set(config=DUMPS | {"loading-process-events-interval-bytes": 1024, "rdbcompression": "no"})
+    primary, replicas = data.primary(), data.replicas()
+    primary.call("EVAL", "for i = 1, 10000 do redis.call('SET', i, string.rep('x', 200)) end", 0)
+    data.wait_replicated()
+    for replica in replicas if way == "while loading" else []:
+        shut_down(replica)
+        replica.config["key-load-delay"] = 100_000
+        replica.start(wait=False)
+        wait_until(lambda r=replica: r.fields("INFO", "persistence")["loading"] == "1", f"{replica} loads")
+    wait_until(lambda: [voter["role"] for voter in status(primary)["shards"][0]["voters"]] == ["data"] * 3, "all three vote")
+    for replica in replicas:
+        replica.connect().send(["SHUTDOWN", "NOW"]) if way == "now" else replica.terminate()
+        equal(replica.wait_exit(), 0, "the exit code")
+    still_serves(primary)
+
+
+def test_status_says_how_to_end_a_script_that_keeps_a_replica_from_taking_over():
+    data = ready_set(2, 1, config={"busy-reply-threshold": 100})
+    primary, (replica,), (arbiter,) = data.primary(), data.replicas(), data.arbiters
+    client = replica.connect()
+    client.send(["EVAL_RO", "while true do end", 0])
+    wait_verdict(arbiter, "at-risk", "replica-refuses")
+    primary.kill()
+    wait_until(lambda: f"{replica.port} SCRIPT KILL" in wait_verdict(arbiter, "down")["findings"][0]["remedy"], "the remedy")
+    replica.call("SCRIPT", "KILL")
+    wait_until(lambda: replica.role() == "master", "the replica takes over")
+
+
+def test_the_remedy_for_an_endless_script_names_the_replica_that_is_in_sync():
+    data = ready_set(config={"busy-reply-threshold": 100})
+    primary = data.primary()
+    stale, good = sorted(data.replicas(), key=lambda server: str(status(primary)["shards"][0]["nodes"]).find(f":{server.port}'"))
+    stale.call("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+    stale.call("CLIENT", "KILL", "TYPE", "master")
+    client = primary.connect()
+    client.send(["EVAL", "redis.call('SET', 'key', 'script') while true do end", 0])
+    remedy = wait_verdict(good, "down", "writes-refused")["findings"][0]["remedy"]
+    check(f"-p {good.port} SWIM.CLUSTER FAILOVER FORCE" in remedy, remedy)
+
+
+def test_status_is_not_ok_while_the_only_replica_hangs():
+    data = ready_set(2, 1, config={"swim.core-stall-limit-ms": 600_000})
+    primary, client = data.primary(), data.replicas()[0].connect()
+    client.send(["DEBUG", "SLEEP", 600])
+    wait_verdict(primary, "at-risk", "silent")
+
+
+def test_status_warns_if_slow_scripts_would_cause_a_failover():
+    primary = ready_set(2, 1).primary()
+    equal(status(primary)["warnings"], [], "the warnings for the default settings")
+    primary.call("CONFIG", "SET", "lua-time-limit", 60_000)
+    wait_until(lambda: "busy-reply-threshold" in str(status(primary)["warnings"]), "the warning")
+
+
+def test_status_warns_of_a_replication_password_that_was_not_rotated():
+    primary = ready_set(2, 1).primary()
+    client = primary.connect()
+    client.call("CONFIG", "SET", "requirepass", "new", "masterauth", "old")
+    wait_until(lambda: "primaryauth" in client.call("SWIM.STATUS", "JSON"), "the warning")
+    client.call("CONFIG", "SET", "masterauth", "new")
+    wait_until(lambda: "primaryauth" not in client.call("SWIM.STATUS", "JSON"), "the warning has gone")
+
+
+def test_status_names_a_server_whose_keys_keep_it_out_of_the_set():
+    data = ready_set(2, 1, config=DUMPS)
+    primary, (replica,) = data.primary(), data.replicas()
+    data.wait_replicated()
+    shut_down(replica)
+    for path in replica.folder.glob("nodes.conf.swim*"):
+        path.unlink()
+    replica.start()
+    wait_until(lambda: "FLUSHALL" in str(status(primary)["warnings"]), "the warning")
+    replica.call("FLUSHALL")
+    wait_until(lambda: replica.call("GET", "key") == "value", "it has become a replica")
 
 
 def test_a_shutdown_that_waits_for_a_sync_can_be_aborted():
@@ -290,8 +377,9 @@ def test_status_is_not_ok_while_clients_are_refused_for_lack_of_memory():
     wait_verdict(primary, "ok")
 
 
-def test_status_is_not_ok_while_a_replica_could_not_take_writes():
-    data = ready_set(2, 1, config=DUMPS | {"replica-ignore-disk-write-errors": "yes"})
+@pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
+def test_status_is_not_ok_while_a_replica_could_not_take_writes(policy):
+    data = ready_set(2, 1, config=DUMPS | {"maxmemory-policy": policy, "repl-ping-replica-period": 50})
     primary, (replica,) = data.primary(), data.replicas()
     replica.call("CONFIG", "SET", "maxmemory", "100kb")
     check("(OOM)" in wait_verdict(primary, "at-risk", "replica-refuses")["findings"][0]["text"], "its memory is full")
@@ -299,6 +387,8 @@ def test_status_is_not_ok_while_a_replica_could_not_take_writes():
     wait_verdict(primary, "ok")
     fill_disk(replica)
     check("(MISCONF)" in wait_verdict(primary, "at-risk", "replica-refuses")["findings"][0]["text"], "its disk is full")
+    write(data, "SET", "key", "new")
+    wait_until(lambda: replica.call("GET", "key") == "new", "the replica survives the next write")
 
 
 @pytest.mark.namespaces

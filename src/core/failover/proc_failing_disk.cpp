@@ -15,11 +15,14 @@ constexpr Duration wish_interval = seconds(1);
 
 }  // namespace
 
-bool cannot_save(const Machine& m) { return m.engine.report.refusal == "MISCONF"; }
+bool lacks_room(const Machine& m) {
+  const auto& report = m.engine.report;
+  return report.refusal == "MISCONF" || (report.is_replica && report.refusal == "OOM");
+}
 
 void step_failing_disk(Machine& m) {
   auto& s = m.failing_disk;
-  if (!m.primary_here || !cannot_save(m) || m.end.phase != EndState::Phase::idle) {
+  if (!m.primary_here || !lacks_room(m) || m.end.phase != EndState::Phase::idle) {
     s = {};
     return;
   }
@@ -29,7 +32,7 @@ void step_failing_disk(Machine& m) {
   std::erase_if(replicas, [&](const NodeId& node) {
     const auto* info = m.view.info(node);
     const auto told = m.view.offset(node);
-    return info == nullptr || info->cannot_save || !told || !told->may_stand;
+    return info == nullptr || info->lacks_room || !told || !told->may_stand;
   });
   const auto successor = best_successor(m, std::move(replicas), false);
   if (!successor) return;

@@ -118,7 +118,7 @@ DataVersion standing_version(const Machine& m) {
 }
 
 std::uint32_t priority_of(const Machine& m, const NodeId& node) {
-  if (node == m.view.self()) return cannot_save(m) ? UINT32_MAX : m.settings.priority;
+  if (node == m.view.self()) return lacks_room(m) ? UINT32_MAX : m.settings.priority;
   const auto* info = m.view.info(node);
   return info != nullptr && info->compares_versions ? info->rank() : 0;
 }

@@ -1,6 +1,7 @@
 #include "core/status/advice.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "core/status/places.hpp"
 
@@ -88,7 +89,9 @@ std::string why_at_risk(const Cluster& cluster, const Finding& finding) {
     case Cause::replicas_failed: return "its replica " + list(replicas(shard, false)) + " is down or cut off";
     case Cause::no_failover: return why_no_failover(cluster);
     case Cause::no_recent_copy: return "no replica has a copy that is recent enough";
-    case Cause::no_witness: return "no server of another shard has a vote in its place";
+    case Cause::no_witness:
+      return cluster.slotless ? "no third server has a vote"
+                              : "no server of another shard has a vote in its place";
     default: {
       const auto missing = list(missing_voters(cluster, shard));
       return missing.empty() ? "too few voters would be left"
@@ -125,22 +128,30 @@ std::string why_refused(const Node& primary) {
                       : primary.address + " answers " + code;
 }
 
+std::string remedy_of_script(const Cluster& cluster, const Shard& shard, const Node& busy) {
+  const auto kill = at(busy, "SCRIPT KILL") + " (FUNCTION KILL for a function)";
+  if (&busy != shard.primary())
+    return "end its script: " + kill +
+           "; if that is refused, end the server and start it again: " + at(busy, "SHUTDOWN NOSAVE NOW");
+  const auto first = "wait for it, or end it: " + kill + "; if it has written, ";
+  const auto others = replicas(shard, true);
+  if (others.empty())
+    return first + "only this ends it, and loses what is not saved: " + at(busy, "SHUTDOWN NOSAVE");
+  const auto* best = std::ranges::max(others, {}, [](const Node* node) {
+    return std::tuple(node->facts->in_sync, node->facts->offset, !node->no_failover);
+  });
+  return first + "go on without its writes" +
+         (best->facts->in_sync ? "" : " and all others that this replica lacks") + ": " +
+         at(*best, cluster.slotless ? "SWIM.CLUSTER FAILOVER FORCE" : "CLUSTER FAILOVER FORCE");
+}
+
 std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding, const Node& primary) {
   const auto& code = primary.facts->refusal;
   if (code == "OOM")
     return "allow it more: " + at(primary, "CONFIG SET maxmemory <bytes>") +
            "; or delete keys, or move slots away";
   if (code == "MISCONF") return "make room on its disk, then: " + at(primary, "BGSAVE");
-  if (code == "BUSY") {
-    const auto others = replicas(*finding.shards.front(), true);
-    return "wait for it, or end it: " + at(primary, "SCRIPT KILL") +
-           " (FUNCTION KILL for a function); if it has written, " +
-           (others.empty()
-                ? "only this ends it, and loses what is not saved: " + at(primary, "SHUTDOWN NOSAVE")
-                : "go on without its writes: " + at(*others.front(), cluster.slotless
-                                                                         ? "SWIM.CLUSTER FAILOVER FORCE"
-                                                                         : "CLUSTER FAILOVER FORCE"));
-  }
+  if (code == "BUSY") return remedy_of_script(cluster, *finding.shards.front(), primary);
   if (code == no_room)
     return "end clients that are not needed, or restart it with a higher limit of file descriptors (ulimit "
            "-n) "
@@ -189,6 +200,12 @@ std::string remedy_of_stranded(const Cluster& cluster, const Shard& shard) {
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   if (finding.cause == Cause::stranded) return remedy_of_stranded(cluster, shard);
+  for (const auto* replica : replicas(shard, true)) {
+    const bool could_take_over =
+        finding.cause == Cause::failing_over || finding.cause == Cause::no_recent_copy;
+    if (could_take_over && replica->facts->refusal == "BUSY")
+      return remedy_of_refusal(cluster, finding, *replica);
+  }
   if (const auto waiting = waiting_of(cluster, finding)) {
     if (waiting->awaited.empty())
       return "look again in 10 s; if it stays so, its voters have been forgotten: " + command_of(*waiting);
@@ -271,7 +288,10 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
     case Cause::no_witness:
       if (others_are_there(cluster, shard)) return vote_moves;
       if (cluster.slotless)
-        return "start a third server with this configuration, and swim.arbiter yes if it is only to vote";
+        return (replicas(shard, false).empty()
+                    ? ""
+                    : start_again(list(replicas(shard, false), " or ")) + ", or ") +
+               "start a third server with this configuration, and swim.arbiter yes if it is only to vote";
       return "add an empty server, which then votes: valkey-cli --cluster add-node <host:port> " +
              contact(cluster).address;
     case Cause::silent: return "it is busy, cut off, or runs an older version of the module";

@@ -207,6 +207,11 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
       node.arbiter = is_arbiter(m, node.id);
       if (node.arbiter && shard.slots.any())
         cluster.warnings.push_back(node.address + " " + std::string(arbiter_with_data));
+      const bool is_left_out = cluster.slotless && cluster_has_slots(m) && shard.slots.none();
+      if (is_left_out && node.facts && node.facts->keys > 0 && m.settings.follow.empty())
+        cluster.warnings.push_back(node.address +
+                                   " has keys that are not the set's, and serves nothing: after FLUSHALL "
+                                   "there it becomes a replica");
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });

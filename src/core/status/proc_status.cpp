@@ -188,7 +188,7 @@ std::optional<contract::SendToCore> busy_answer(const Machine& m, Instant now,
   facts.lease_ms = now < lease_until ? static_cast<std::uint64_t>((lease_until - now).ms()) : 0;
   facts.serves = m.primary_here && now < lease_until;
   facts.in_sync = false;  // A replica applies nothing meanwhile.
-  if (m.primary_here) facts.refusal = "BUSY";
+  facts.refusal = "BUSY";
   return contract::SendToCore{received.from, encode_status(Answer{question->number, std::move(facts)})};
 }
 

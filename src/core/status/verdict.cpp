@@ -112,6 +112,18 @@ std::vector<const Node*> needed_for_writes(const Shard& shard) {
   return nodes;
 }
 
+// Replicas that have not answered, if no other one could take over. One that hangs keeps its lease for a while.
+std::vector<const Node*> silent_successors(const Shard& shard) {
+  const auto* primary = shard.primary();
+  std::vector<const Node*> silent;
+  for (const auto& node : shard.nodes) {
+    if (&node == primary) continue;
+    if (node.facts && node.facts->in_sync && !node.no_failover) return {};
+    if (!node.facts && !node.failed()) silent.push_back(&node);
+  }
+  return silent;
+}
+
 void add_risks(const Cluster& cluster, const Shard& shard, std::vector<Finding>& findings) {
   const auto* primary = shard.primary();
   if (shard.word() == nullptr || !primary->facts) {
@@ -123,6 +135,8 @@ void add_risks(const Cluster& cluster, const Shard& shard, std::vector<Finding>&
     const auto cause = outage_without(shard, [&](const NodeId& id) { return id == node->id; });
     if (cause != Cause::none) by_cause[cause].push_back(node);
   }
+  if (auto silent = silent_successors(shard); cluster.asked && by_cause.empty() && !silent.empty())
+    by_cause[Cause::silent] = std::move(silent);
   if (auto needed = needed_for_writes(shard); cluster.asked && !needed.empty())
     by_cause[Cause::no_spare_replica] = std::move(needed);
   for (auto& [cause, nodes] : by_cause)

@@ -135,6 +135,7 @@ core::Settings Settings::for_core() const {
       static_cast<std::uint64_t>(std::max(by_server, own.sync_shortage_refuses ? own.min_sync_replicas : 0));
   settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
   settings.warnings = warnings_;
+  for (auto& warning : server_setting_warnings(own, server_)) settings.warnings.push_back(std::move(warning));
   if (seed_lookup_) {
     settings.seeds = seed_lookup_->servers;
     if (!seed_lookup_->failures.empty())

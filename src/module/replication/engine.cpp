@@ -320,15 +320,15 @@ core::EngineReport Engine::report(Instant now) {
     refusal_ = info.is_replica ? refusals_.of_replica() : refusals_.of_primary(now, info.replicas);
     refusal_of_replica_ = info.is_replica;
     next_refusal_ = now + refusal_interval;
-    if (refusal_ != "MISCONF") tolerate_disk_errors(false);
+    if (refusal_ != "MISCONF" || info.is_replica) tolerate_disk_errors(refusal_ == "MISCONF");
   }
   report.refusal = refusal_;
   replicas_ = info.replicas;
   return report;
 }
 
-// By default a replica that cannot save ends itself at the next write of its primary. A primary that has handed over because of
-// its disk is still a useful copy, and a vote.
+// By default a replica that cannot save ends itself at the next write of its primary. But it is still a useful copy, and a
+// vote.
 void Engine::tolerate_disk_errors(bool wanted) {
   constexpr const char* name = "replica-ignore-disk-write-errors";
   if (wanted == tolerates_disk_errors_ || (wanted && BriefSetting(api_, ctx_, name).value() != "no")) return;

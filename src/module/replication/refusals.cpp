@@ -35,8 +35,19 @@ std::string Refusals::of_primary(Instant now, std::uint32_t replicas) {
 // The server looks at its disk before it looks at its role. A replica takes in more than its maxmemory.
 std::string Refusals::of_replica() const {
   if (of_small_write() == "MISCONF") return "MISCONF";
-  const bool is_full = api_.GetUsedMemoryRatio() > 1;
-  return is_full && BriefSetting(api_, ctx_, "maxmemory-policy").value() == "noeviction" ? "OOM" : "";
+  return api_.GetUsedMemoryRatio() > 1 && !could_evict() ? "OOM" : "";
+}
+
+bool Refusals::could_evict() const {
+  const std::string policy(BriefSetting(api_, ctx_, "maxmemory-policy").value());
+  if (!policy.starts_with("volatile")) return policy != "noeviction";
+  const Reply keyspace(api_, api_.Call(ctx_, "INFO", "c", "keyspace"));
+  constexpr std::string_view field = ",expires=";
+  const auto text = keyspace.text();
+  for (auto at = text.find(field); at != std::string_view::npos; at = text.find(field, at + 1)) {
+    if (leading_number<std::uint64_t>(text.substr(at + field.size())) > 0) return true;
+  }
+  return false;
 }
 
 // Valkey 8.0 gives no reply at all to a dry run that passes.

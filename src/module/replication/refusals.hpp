@@ -21,6 +21,7 @@ class Refusals {
   std::string of_small_write() const;
   bool clients_lack_memory(Instant now);
   bool is_nearly_full() const;
+  bool could_evict() const;
   bool takes_clients(std::uint32_t replicas) const;
 
   const Api& api_;
