@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A migration keeps the best copy, and one primary, when servers restart at a bad moment or with the files of an earlier attempt."""
+"""A migration keeps the best copy, and one primary, when servers restart at a bad moment or with old files."""
 import shutil
 
 import pytest

@@ -91,8 +91,7 @@ constexpr std::string_view help_lines[] = {
     "FAILOVER [FORCE|TAKEOVER]",
     "    Make this replica the primary of its shard.",
     "FOLLOW [JSON|TAKEOVER [FORCE]|RESYNC|END]",
-    "    Report on the cluster of swim.follow, take over its slots, accept a source that has lost data, or "
-    "stop following.",
+    "    Report on the source cluster, take over its slots, resync with it, or stop following it.",
     "FORGET <node-id>",
     "    Remove a node from the whole cluster.",
     "GETKEYSINSLOT <slot> <count>",

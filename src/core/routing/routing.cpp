@@ -120,14 +120,14 @@ void drop_deleted(RoutingTable& table, const RoutingFacts& facts) {
 
 // Clients of a slot that has just left find its new shard here before gossip has told.
 void add_handed(RoutingTable& table, const RoutingFacts& facts) {
-  for (std::uint16_t i = 0; i < table.routes.size(); ++i) {
+  for (std::size_t i = 0; i < table.routes.size(); ++i) {
     const auto found = facts.handed.find(table.routes[i].shard);
     if (found == facts.handed.end()) continue;
     for (const auto& [slot, last] : table.stretches) {
       const bool gone = !table.served[slot] && table.mode[slot] != SlotMode::fenced;
       const auto owner = table.owner[slot];
       if (found->second[slot] && gone && (owner == RoutingTable::unowned || owner == table.own_route))
-        table.owner[slot] = i;
+        table.owner[slot] = static_cast<std::uint16_t>(i);
     }
   }
 }

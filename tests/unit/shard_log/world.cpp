@@ -12,7 +12,6 @@ namespace vswim::shard_log::test {
 namespace {
 std::string words(const Message& message);
 const std::string primaryship = "primaryship";
-constexpr Duration detector_delay = seconds(2);
 }  // namespace
 
 World::World(std::uint64_t seed, std::size_t nodes, const Settings& settings_in)
