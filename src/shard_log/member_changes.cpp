@@ -10,6 +10,11 @@ constexpr std::size_t changes_max = 64;          // requests in line at a leader
 constexpr std::int64_t request_limit_ttls = 10;  // then the requester hears "unknown" and may ask again
 constexpr std::int64_t seat_answer_ttls =
     2;  // a member to be added that does not answer for so long is refused
+
+// Nobody can read a configuration with more than voters_max entries, and up to three of them are needed for witnesses.
+bool has_room_for(const std::vector<Voter>& members, const NodeId& node) {
+  return members.size() + 3 < voters_max || std::ranges::find(members, node, &Voter::node) != members.end();
+}
 }  // namespace
 
 // ---- at the seat that was asked ----
@@ -149,9 +154,10 @@ bool ShardLog::State::add_wanted(Instant now, const Change& change, std::vector<
     const auto* offer = offered(now, change.node, Role::data);
     if (offer == nullptr || offer->uuid != change.uuid) return false;
   }
+  if (!has_room_for(data, change.node)) return false;
   std::erase_if(data, [&](const Voter& voter) { return voter.node == change.node; });
   data.push_back({change.node, change.uuid, Role::learner});
-  return data.size() < voters_max;
+  return true;
 }
 
 // A move that was given up on one side only, or that left a seat behind in a shard without a majority: the
@@ -183,8 +189,10 @@ std::vector<Voter> ShardLog::State::wanted_data(Instant now) {
     const auto offer = search.offers.find(change.node);
     const bool other = offer != search.offers.end() && offer->second.uuid != change.uuid;
     answer_change(change, contract::Outcome::unknown,
-                  other ? "the node has another seat than the one to be added"
-                        : "the node to be added does not answer");
+                  !has_room_for(data, change.node)
+                      ? "the shard has too many members: forget those that are lost"
+                  : other ? "the node has another seat than the one to be added"
+                          : "the node to be added does not answer");
   }
   return data;
 }

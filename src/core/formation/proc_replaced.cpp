@@ -37,9 +37,17 @@ bool others_have_its_data(const Machine& m, const contract::Member& gone) {
   });
 }
 
-bool is_replaced(const Machine& m, const NodeId& node) {
+// When servers are replaced faster than `gone_for`, none of them lives long enough to forget anybody, and the shard would fill up.
+Duration patience_with(const Machine& m, const contract::Member& gone) {
+  constexpr std::ptrdiff_t failed_members_max = 16;
+  const auto failed = std::ranges::count_if(m.view.members_of(gone.shard),
+                                            [&](const NodeId& id) { return !m.view.is_alive(id); });
+  return failed > failed_members_max ? Duration{} : gone_for;
+}
+
+bool is_replaced(const Machine& m, const NodeId& node, Duration patience = gone_for) {
   const auto gone = m.formation.gone_since.find(node);
-  return gone != m.formation.gone_since.end() && m.now >= gone->second + gone_for &&
+  return gone != m.formation.gone_since.end() && m.now >= gone->second + patience &&
          successor_of(m, *m.view.member(node));
 }
 
@@ -68,11 +76,11 @@ void forget_replaced(Machine& m) {
     gone[id] = known == since.end() ? m.now : known->second;
   }
   since = std::move(gone);
-  if (!acts_for_cluster(m)) return;
+  if (!acts_for_cluster(m) || a_node_moves(m)) return;
   for (auto& [id, gone_at] : since) {
     const bool needless =
         m.table.slotless || is_arbiter(m, id) || others_have_its_data(m, *m.view.member(id));
-    if (!needless || !is_replaced(m, id)) continue;
+    if (!needless || !is_replaced(m, id, patience_with(m, *m.view.member(id)))) continue;
     gone_at = m.now;  // tried again after as long
     m.note(NoteLevel::notice,
            m.name_of(id) + " has lost its disk, and another server is in its place: forgotten");

@@ -941,3 +941,15 @@ TEST_CASE("a leader that nobody answers loses its lease once, whenever its heart
     REQUIRE_FALSE(world.leased(world.node(leader)));
   }
 }
+
+TEST_CASE("a shard refuses more members than a configuration can hold, and keeps its primary") {
+  World world(1, voters_max + 1);
+  form(world, 1);
+  for (std::size_t node = 1; node < world.size(); ++node) {
+    world.add_member(node);
+    world.run_until([&] { return world.node(node).core.on; }, seconds(1));
+  }
+  CHECK(world.newest().voters.size() == voters_max - 3);
+  CHECK(world.primary() == 0);
+  CHECK(world.broken() == "");
+}
