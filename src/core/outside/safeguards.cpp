@@ -71,7 +71,8 @@ bool may_connect_to_source(Machine& m) {
 
 bool resumed_from_file(const Machine& m) {
   const auto& own = m.engine.report;
-  return !m.settings.follow.empty() && !m.outside.taking.has_all() && own.loaded.known() &&
+  const bool has_all = m.outside.taking.has_all() && m.outside.lacking.empty();
+  return !m.settings.follow.empty() && !has_all && own.loaded.known() &&
          own.origin.history == own.loaded.history && own.origin.offset == own.loaded.offset;
 }
 
