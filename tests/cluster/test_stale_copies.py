@@ -37,6 +37,19 @@ def test_a_torn_append_only_file_gives_way_although_its_marks_are_lost_too():
         equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
 
 
+def test_a_history_that_could_not_be_recorded_is_recorded_later():
+    data = DataSet(3, 0).start()
+    write(data, "SET", "key", "value")
+    successor, replica = data.replicas()
+    obstacle = replica.folder / "nodes.conf.swim.histories.swim-tmp"
+    wait_until(lambda: (obstacle / "content").mkdir(parents=True) or True, "the file can no longer be replaced")
+    fail_over(data, successor)
+    wait_until(lambda: "could not be written beside the state file" in replica.log(), "the replica fails to record it")
+    shutil.rmtree(obstacle)
+    history = successor.replication()["master_replid"]
+    wait_until(lambda: history in obstacle.with_suffix("").read_text(), "the replica has recorded the history")
+
+
 def serves(data, key, value):
     wait_until(lambda: data.primary().call("GET", key) is not None, f"the primary has {key}")
     equal(data.primary().call("GET", key), value, key)

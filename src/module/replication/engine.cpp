@@ -218,6 +218,7 @@ std::optional<std::uint64_t> Engine::unwritten_aof() const {
 }
 
 void Engine::mark_aof() {
+  histories_.retry_save();  // This runs ten times a second, and at a shutdown.
   if (known_.history.empty() || loading_) return;
   if (!has_aof() || refusal_ == "MISCONF" || aof_marks.is_left_behind()) return aof_marks.close();
   if (!aof_marks.look() && !mark_wanted_) return;
@@ -286,6 +287,7 @@ void Engine::note_name(const ReplicationInfo& info) {
 }
 
 core::EngineReport Engine::report(Instant now) {
+  histories_.retry_save();
   const ReplicationInfo info = read_replication();
   replica_ = info.is_replica;
   if (loaded_ == Loaded::just_now && !loading_) judge_loaded(info);

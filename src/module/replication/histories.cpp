@@ -100,7 +100,7 @@ std::optional<ShardId> Histories::newest() const {
 }
 
 // A failover waits for no disk: what a power loss takes is believed as without a file.
-bool Histories::save() const {
+bool Histories::save() {
   std::string text;
   for (const auto& [history, shard, term, origin, seen] : known_) {
     text += line_of(history, shard.hex()) + line_of(term_word, std::to_string(term));
@@ -111,7 +111,13 @@ bool Histories::save() const {
     text += line_of(start_word, std::to_string(origin.offset));
     text += line_of(origin_word, core::version_text(origin.version));
   }
-  return !path_.empty() && runtime::replace_file(path_, text, runtime::Lasts::process_death);
+  if (path_.empty()) return false;
+  unsaved_ = !runtime::replace_file(path_, text, runtime::Lasts::process_death);
+  return !unsaved_;
+}
+
+void Histories::retry_save() {
+  if (unsaved_) save();
 }
 
 }  // namespace vswim::module

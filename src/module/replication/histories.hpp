@@ -46,6 +46,8 @@ class Histories {
   std::optional<ShardId> shard_of(std::string_view history) const;
   std::optional<ShardId> newest() const;
   bool empty() const { return known_.empty(); }
+  // A dump whose history is not in the file would pass for a backup, and give way to older copies.
+  void retry_save();
 
  private:
   static constexpr std::size_t known_max = 100;  // a promotion begins one
@@ -57,10 +59,11 @@ class Histories {
     FirstSeen seen{};
   };
   const Known* find(std::string_view history) const;
-  bool save() const;
+  bool save();
 
   std::string path_;
   std::deque<Known> known_;  // the newest is the last
+  bool unsaved_ = false;
 };
 
 }  // namespace vswim::module
