@@ -951,5 +951,5 @@ TEST_CASE("a shard refuses more members than a configuration can hold, and keeps
   }
   CHECK(world.newest().voters.size() == voters_max - 3);
   CHECK(world.primary() == 0);
-  CHECK(world.broken() == "");
+  CHECK(world.broken().empty());
 }
