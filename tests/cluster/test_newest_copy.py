@@ -187,7 +187,8 @@ def test_a_replica_that_ran_on_wins_although_it_has_no_keys():
     equal([server.call("LLEN", "jobs") for server in data.servers], [0, 0], "jobs after the restart")
 
 
-def test_an_append_only_file_that_was_cut_short_gives_way():
+@pytest.mark.parametrize("newest_mark", ["kept", "lost"])
+def test_an_append_only_file_that_was_cut_short_gives_way(newest_mark):
     with Cluster(3) as cluster:
         data = DataSet(2, 1, config=APPEND_ONLY, of=cluster.servers).start()
         cluster.wait_on_disk(data.servers)
@@ -195,10 +196,14 @@ def test_an_append_only_file_that_was_cut_short_gives_way():
         (log,) = data.primary().folder.glob("appendonlydir/*.incr.aof")
         (marks,) = data.primary().folder.glob("*.marks")
         length = log.stat().st_size
+        wait_until(lambda: f" {length} ".encode() in marks.read_bytes(), "the first write is marked")
+        old_marks = marks.read_bytes()
         write(data, "SET", "key", "new" * 100)
         wait_until(lambda: f" {log.stat().st_size} ".encode() in marks.read_bytes(), "the write is marked")
         cluster.kill()
         os.truncate(log, length + 10)
+        if newest_mark == "lost":
+            marks.write_bytes(old_marks)
         restart(cluster, data)
         equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
 

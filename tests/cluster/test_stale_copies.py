@@ -1,6 +1,5 @@
 #!/usr/bin/python3
 """An old copy is recognized as old, whatever its offset, and whatever was done to its files or settings."""
-import os
 import shutil
 
 import pytest
@@ -9,7 +8,7 @@ from harness import Cluster, Server, check, equal, main, new_folder, wait_until
 from resp import slot_of
 from sentinels import plain_pair
 from sets import DataSet
-from test_newest_copy import APPEND_ONLY, DUMPS, dropped, fail_over, restart, shut_down, write
+from test_newest_copy import APPEND_ONLY, DUMPS, dropped, fail_over, shut_down, write
 
 pytestmark = pytest.mark.module_only("natively, a primary that restarts overwrites its replicas")
 
@@ -17,24 +16,6 @@ pytestmark = pytest.mark.module_only("natively, a primary that restarts overwrit
 def break_link(primary, replica):
     replica.call("CONFIG", "SET", "masterauth", "wrong")
     primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
-
-
-def test_a_torn_append_only_file_gives_way_although_its_marks_are_lost_too():
-    with Cluster(3) as cluster:
-        data = DataSet(2, 1, config=APPEND_ONLY, of=cluster.servers).start()
-        cluster.wait_on_disk(data.servers)
-        write(data, "SET", "key", "old")
-        (log,) = data.primary().folder.glob("appendonlydir/*.incr.aof")
-        (marks,) = data.primary().folder.glob("*.marks")
-        length = log.stat().st_size
-        wait_until(lambda: f" {length} ".encode() in marks.read_bytes(), "the first write is marked")
-        old_marks = marks.read_bytes()
-        write(data, "SET", "key", "new" * 100)
-        cluster.kill()
-        os.truncate(log, length + 10)
-        marks.write_bytes(old_marks)
-        restart(cluster, data)
-        equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
 
 
 def test_a_history_that_could_not_be_recorded_is_recorded_later():
