@@ -18,6 +18,7 @@ void Host::apply_settings(Instant now) {
   settings_wanted_ = false;
   settings_.read_server();
   fence_.replies_leave_at_once(settings_.server().number("io-threads", 1) > 1);
+  engine_.aof_marks.survives_power_loss = settings_.server().syncs_each_write();
   apply_to_commands();
   core_.configure(now, settings_.for_core());
   if (node_) node_->set_advertised(settings_.announced_bus());

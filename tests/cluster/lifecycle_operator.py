@@ -10,6 +10,7 @@ from expect import wait_until
 from history import now
 from lifecycle_addresses import Announcements
 from lifecycle_copies import DATA_FILES
+from lifecycle_machines import UNPRIVILEGED, UnsyncedFiles, reboot
 from lifecycle_oracle import Loss, Survey
 from lifecycle_script import FILES, SERVERS_MAX
 from processes import new_folder, take_port
@@ -20,8 +21,7 @@ GRACE_PERIOD_S = 10  # An orchestrator kills a server that takes longer to shut 
 SLOW_SAVE_US = 1_000_000  # for each key
 SLOW_LOAD_US = {"no": 1_000_000, "yes": 1_000}  # by `appendonly`: for each key of a dump, or each command of an append-only file
 SAVE_LIMIT_S = 10
-# Without this capability, the permissions of a folder also bind root.
-UNPRIVILEGED = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"] if os.getuid() == 0 else []
+UNSYNCED_S = 0.5
 
 
 def happens(condition, limit_s):
@@ -83,7 +83,7 @@ class Operator:
         number = len(self.servers) + len(self.retired)
         name, config = f"n{number}", self.deployment.config(number) | (more or {})
         server = Server(self.folder, name, config=config, version=self.version, native=False)
-        server.inside = UNPRIVILEGED
+        server.inside = UNPRIVILEGED if os.getuid() == 0 else []
         self.announcements.configure(server, number)
         self.servers.append(server)
         return server
@@ -255,6 +255,18 @@ class Operator:
 
     def truncate(self, server):
         self.take_down([server], self.with_end_of_file)
+
+    def power_failure(self, server):
+        """All servers are killed and start again. This one's machine reboots, and has lost the writes that it had not synced."""
+        disk = UnsyncedFiles(server)
+        time.sleep(UNSYNCED_S)
+
+        def fail(servers):
+            self.with_machine(servers)
+            if reboot(server) and disk.roll_back():
+                self.copies.note_damaged(server)
+
+        self.take_down(self.running(), fail, starting=self.servers)
 
     def readdress(self, server):
         self.stop(server)

@@ -31,7 +31,7 @@ WITH_TARGET = {
     "failover": 4, "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
     "erase": 1, "break_link": 1, "slow_loads": 1, "toggle_aof": 1, "short_backlog": 0.5, "prefer": 0.5, "replace": 1,
     "stop_if_ok": 1, "lose_if_ok": 1, "replace_if_ok": 2, "fail_disk": 3, "fail_disk_if_ok": 1,
-    "stop_now": 1, "stop_now_if_ok": 1,
+    "stop_now": 1, "stop_now_if_ok": 1, "power_failure": 2,
 }  # fmt: skip
 IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must not cause an outage.
 WITH_NUMBER = {"start": 6, "migrate": 3, "mend_disk": 2}
@@ -122,7 +122,10 @@ def draw(seed):
     weights, actions = WITH_TARGET | WITH_NUMBER | PLAIN, []
     if rng.random() < 0.5:  # Some faults need a few actions to repeat, which is rare when all of them are drawn.
         weights = {name: 1 for name in rng.choices(list(weights), list(weights.values()), k=4)} | {"start_all": 1}
+    is_queue = rng.random() < 0.3  # Its servers have no keys about half of the time.
     for name in rng.choices(list(weights), list(weights.values()), k=rng.randint(6, 14)):
+        if is_queue:
+            actions.append((rng.choice(("drain", "write")),))
         target = [rng.choice(TARGETS)] if name in WITH_TARGET else []
         number = [] if name in PLAIN else [str(rng.randrange(SERVERS_MAX))]
         actions.append((name, *target, *number))

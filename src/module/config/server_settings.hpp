@@ -23,6 +23,10 @@ class ServerSettings {
   std::int64_t number(std::string_view name, std::int64_t otherwise) const;
   bool yes(std::string_view name) const { return text(name) == "yes"; }
 
+  bool syncs_each_write() const {
+    return text("appendfsync") == "always" && !yes("no-appendfsync-on-rewrite");
+  }
+
   std::uint16_t client_port() const;  // port, or tls-port where there is no plain one
   // cluster-port, else client port + 10 000. False and what to change when that is no port.
   bool bus_port(std::uint16_t& port, std::string& error) const;

@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <bit>
 #include <fstream>
+#include <random>
 #include <sstream>
+#include <tuple>
 #include <utility>
 
 #include "base/hash.hpp"
@@ -31,6 +33,11 @@ std::filesystem::path working_directory() {
 }
 
 }  // namespace
+
+std::uint64_t this_boot() {
+  std::string id;
+  return std::ifstream("/proc/sys/kernel/random/boot_id") >> id ? hash64(id) : std::random_device{}();
+}
 
 void AofMarks::open(const std::string& path, const std::string& folder, const std::string& name) {
   path_ = path;
@@ -70,6 +77,7 @@ std::vector<AofMarks::Mark> AofMarks::read() const {
     if (!words || !id) continue;
     mark.age.shard = *id;
     if (std::string role; words >> mark.age.history >> role) mark.age.of_primary = role == primary_word;
+    words >> mark.boot;
     marks.push_back(mark);
   }
   std::ranges::sort(marks, std::greater{}, &Mark::number);
@@ -88,7 +96,9 @@ bool AofMarks::write(const Mark& mark, bool first) {
     text.append(" ")
         .append(mark.age.history)
         .append(" ")
-        .append(mark.age.of_primary ? primary_word : "replica");
+        .append(mark.age.of_primary ? primary_word : "replica")
+        .append(" ")
+        .append(std::to_string(mark.boot));
   std::string line = std::to_string(hash64(text)) + ' ' + text;
   line.resize(line_bytes - 1, ' ');
   line += '\n';
@@ -96,7 +106,8 @@ bool AofMarks::write(const Mark& mark, bool first) {
   const auto at = static_cast<off_t>(line_of(mark.number, first) * line_bytes);
   if (::pwrite(file.get(), line.data(), line_bytes, at) != static_cast<ssize_t>(line_bytes)) return false;
   const bool busy = syncs_.valid() && syncs_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
-  if ((first || mark.age.reign != last_.age.reign || mark.age.of_primary != last_.age.of_primary) && !busy)
+  const auto kind = [](const Mark& one) { return std::tie(one.age.reign, one.age.of_primary, one.boot); };
+  if ((first || kind(mark) != kind(last_)) && !busy)
     syncs_ = std::async([written = std::move(file)] { ::fsync(written.get()); });
   return true;
 }
@@ -136,7 +147,7 @@ std::optional<AofMarks::Found> AofMarks::find() const {
       if (number == mark.place.part) commands.seekg(static_cast<std::streamoff>(mark.place.length));
       behind += replicated_bytes(commands);
     }
-    Found found{mark.age, behind > 0, cut_short};
+    Found found{mark.age, behind > 0, cut_short || (mark.boot != 0 && mark.boot != boot)};
     found.age.offset += behind;
     return found;
   }
@@ -185,6 +196,7 @@ bool AofMarks::is_being_replaced() const {
 void AofMarks::mark(const DataAge& age, std::uint64_t unwritten) {
   if (!manifest_) return;
   waiting_ = Mark{last_.number + 1, age, {end_.base, end_.part, end_.length + unwritten}};
+  if (!survives_power_loss) waiting_->boot = boot;
   write_waiting();
 }
 

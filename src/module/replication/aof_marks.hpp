@@ -23,6 +23,9 @@ struct DataAge {
   friend bool operator==(const DataAge&, const DataAge&) = default;
 };
 
+// A hash of the kernel's boot id. Without one, each process counts as a boot of its own.
+std::uint64_t this_boot();
+
 class AofMarks {
  public:
   // `folder`, `name`: appenddirname and appendfilename. A missing file has no marks, a damaged mark is none.
@@ -32,8 +35,9 @@ class AofMarks {
 
   struct Found {
     DataAge age;
-    bool goes_on = false;    // behind the mark; the offset includes that
-    bool cut_short = false;  // It lacks something that a later mark says it had.
+    bool goes_on = false;  // behind the mark; the offset includes that
+    // It lacks something that a later mark says it had, or the machine has rebooted and may have lost both.
+    bool cut_short = false;
   };
   std::optional<Found> find() const;  // how old the append-only file is, as it lies there
 
@@ -49,6 +53,9 @@ class AofMarks {
   void close();
   bool failed() const { return failed_; }  // the disk did not take the last one
 
+  bool survives_power_loss = false;  // The server syncs each write before it sends it to a replica.
+  std::uint64_t boot = this_boot();
+
  private:
   struct Place {
     std::uint64_t base = 0;  // its fingerprint
@@ -60,6 +67,7 @@ class AofMarks {
     DataAge age;
     Place place;
     std::uint64_t print = 0;  // of the part, up to that length
+    std::uint64_t boot = 0;   // Later writes are in the file only until this boot ends; 0 if they are synced.
   };
   std::vector<Mark> read() const;  // the newest first
   std::optional<AofManifest> read_manifest() const;

@@ -101,6 +101,20 @@ TEST_CASE("marks tell whether a file has all that its primary wrote") {
   CHECK(found().cut_short);
 }
 
+TEST_CASE("after a reboot, a file is complete only if each write was synced") {
+  for (const bool synced : {false, true}) {
+    MarkedFolder folder;
+    folder.marks.survives_power_loss = synced;
+    folder.append();
+    folder.marks.look();
+    folder.marks.mark({folder.shard, 7, folder.offset, "history", true}, 0);
+    ++folder.marks.boot;
+    const auto found = folder.marks.find().value_or(AofMarks::Found{});
+    CHECK(found.age.offset == folder.offset);
+    CHECK(found.cut_short == !synced);
+  }
+}
+
 TEST_CASE("marks tell how old an append-only file is, and never more than it has") {
   MarkedFolder folder;
   CHECK_FALSE(folder.at_next_start());
