@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "core/status/places.hpp"
+#include "core/status/unowned.hpp"
 
 namespace vswim::core::status {
 
@@ -24,22 +25,6 @@ std::vector<const Node*> replicas(const Shard& shard, bool there) {
     if (&node != shard.primary() && (!node.failed() && node.facts) == there) found.push_back(&node);
   }
   return found;
-}
-
-// Anybody of the cluster that tools can be pointed at.
-const Node& contact(const Cluster& cluster) {
-  for (const auto& shard : cluster.shards) {
-    for (const auto& node : shard.nodes) {
-      if (node.facts) return node;
-    }
-  }
-  return cluster.shards.front().nodes.front();
-}
-
-std::string at(const Node& node, const std::string& command) {
-  const auto colon = node.address.rfind(':');
-  return "valkey-cli -h " + node.address.substr(0, colon) + " -p " + node.address.substr(colon + 1) + " " +
-         command;
 }
 
 // Whether their processes run nobody can tell from here.
@@ -307,31 +292,6 @@ std::string open_ports(const Finding& finding) {
          " port to all other servers: " + ports;
 }
 
-std::string add_slots(const Node& to, const SlotSet& slots) {
-  constexpr std::size_t ranges_max = 32;  // of a command that can be pasted
-  std::string command = "CLUSTER ADDSLOTSRANGE";
-  const auto ranges = runs(slots);
-  for (std::size_t i = 0; i < std::min(ranges.size(), ranges_max); ++i)
-    command += " " + std::to_string(ranges[i].first) + " " + std::to_string(ranges[i].last);
-  return at(to, command) + (ranges.size() > ranges_max ? " (and look again)" : "");
-}
-
-// A server that is alone may be new, or was forgotten.
-std::string remedy_of_none(const Cluster& cluster) {
-  const auto& node = contact(cluster);
-  if (cluster.forms_with > 0)
-    return "they are dealt out as soon as " + std::to_string(cluster.forms_with) +
-           " servers see each other: start those that are missing";
-  if (cluster.shards.size() > 1) return "give them to a server: " + add_slots(node, cluster.unowned());
-  const bool keys = node.facts && node.facts->keeps.any();
-  return (keys ? "this server is alone, and has keys; if they are not needed: " + at(node, "CLUSTER RESET") +
-                     "; then "
-               : "this server is alone: ") +
-         "make a cluster (valkey-cli --cluster create " + node.address +
-         " <host:port of each other server>), or have one take it (valkey-cli --cluster add-node " +
-         node.address + " <host:port of one of its servers>)";
-}
-
 // A server without a majority cannot forget anybody.
 std::string last_resort_when_cut_off(const Cluster& cluster, const Finding& finding) {
   const auto& asked = contact(cluster);
@@ -339,50 +299,22 @@ std::string last_resort_when_cut_off(const Cluster& cluster, const Finding& find
   return "; only if you know that they are all lost for good: " + at(asked, "CLUSTER FAILOVER TAKEOVER");
 }
 
-const Node& set_founder(const Cluster& cluster) {
-  for (const auto& shard : cluster.shards) {
-    if (shard.has_primary && shard.primary()->facts && !shard.primary()->arbiter) return *shard.primary();
-  }
-  return contact(cluster);
-}
-
-// Where their keys are; the others to the shard that has least.
-std::string remedy_of_unowned(const Cluster& cluster) {
-  if (cluster.slotless) {
-    if (cluster.set_waits.empty()) {
-      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if all of its former "
-             "servers are forgotten, begin anew: " +
-             add_slots(set_founder(cluster), cluster.unowned());
-    }
-    return cluster.set_waits +
-           ". To begin at once with the data of one server, say CLUSTER ADDSLOTSRANGE 0 16383 to it";
-  }
-  if (cluster.learning) return "servers have just met, and tell each other who has which: look again in 10 s";
-  auto left = cluster.unowned();
-  if (left.all()) return remedy_of_none(cluster);
-  std::string commands;
-  const auto add = [&](const Node& to, const SlotSet& slots) {
-    commands += (commands.empty() ? "" : "; ") + add_slots(to, slots);
-    left &= ~slots;
-  };
-  const Shard* least = nullptr;
-  for (const auto& shard : cluster.shards) {
-    const auto* primary = shard.primary();
-    if (primary == nullptr || !primary->facts) continue;
-    if (const auto keeps = primary->facts->keeps & left; keeps.any()) add(*primary, keeps);
-    const bool less = least == nullptr || shard.slots.count() < least->slots.count();
-    if (shard.slots.any() && less) least = &shard;
-  }
-  if (left.any() && least != nullptr) add(*least->primary(), left);
-  if (commands.empty()) return "look again when a primary answers";
-  const bool alone = cluster.shards.size() == 1 && cluster.shards.front().nodes.size() == 1;
-  return (alone ? "wait while valkey-cli --cluster create runs, or MEET the servers that have them; if "
-                  "nobody has: "
-                : "give them to somebody: ") +
-         commands;
-}
-
 }  // namespace
+
+const Node& contact(const Cluster& cluster) {
+  for (const auto& shard : cluster.shards) {
+    for (const auto& node : shard.nodes) {
+      if (node.facts) return node;
+    }
+  }
+  return cluster.shards.front().nodes.front();
+}
+
+std::string at(const Node& node, const std::string& command) {
+  const auto colon = node.address.rfind(':');
+  return "valkey-cli -h " + node.address.substr(0, colon) + " -p " + node.address.substr(colon + 1) + " " +
+         command;
+}
 
 std::string command_of(const Waiting& waiting) { return at(*waiting.survivor, waiting.command); }
 
@@ -395,6 +327,7 @@ std::string slots_shown(const SlotSet& slots) {
 
 std::string shard_name(const Cluster& cluster, const Shard& shard) {
   if (cluster.slotless) return "the data set";
+  if (shard.slots.none()) return "a shard whose slots are not known";
   return "shard " + std::to_string(&shard - cluster.shards.data() + 1) + " (slots " +
          slots_shown(shard.slots) + ")";
 }
@@ -408,7 +341,7 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
   }
   if (!verdict.findings.empty() && verdict.findings.front().cause == Cause::cut_off)
     return "DOWN: most servers do not answer the one that was asked. It may be the one that is cut off.";
-  if (cluster.unowned().all())
+  if (cluster.unowned().all() && std::ranges::count(verdict.findings, Cause::unowned, &Finding::cause) > 0)
     return cluster.slotless ? "DOWN: the set has not formed yet." : "DOWN: no server has slots yet.";
   const auto only_refused = [](const Finding& finding) {
     return finding.level != Level::down || finding.cause == Cause::writes_refused;

@@ -23,10 +23,9 @@ struct Voter {
   friend bool operator==(const Voter&, const Voter&) = default;
 };
 
-struct Move {
-  static constexpr const char* stranded =
-      "stranded";  // The state of slots that were given up and that nobody has taken.
-  // slots on their way out of a shard
+struct Move {  // slots on their way out of a shard
+  // The state of slots that were given up and that nobody has taken.
+  static constexpr const char* stranded = "stranded";
   ShardId to;
   std::string slots;  // ranges
   std::string state;  // as CLUSTER GETSLOTMIGRATIONS has it; "migrating": key by key

@@ -179,7 +179,8 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
   cluster.clear_bus = m.settings.clear_bus;
   cluster.asked = asked;
   cluster.slotless = m.table.slotless;
-  if (!cluster_has_slots(m)) cluster.set_waits = m.set.told;
+  const bool has_slots = cluster_has_slots(m);
+  if (!has_slots) cluster.set_waits = m.set.told;
   cluster.warnings = m.settings.warnings;
   const auto known = m.view.members().size();
   cluster.learning = known > 1 && m.now < m.status.settled_at;
@@ -207,7 +208,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
       node.arbiter = is_arbiter(m, node.id);
       if (node.arbiter && shard.slots.any())
         cluster.warnings.push_back(node.address + " " + std::string(arbiter_with_data));
-      const bool is_left_out = cluster.slotless && cluster_has_slots(m) && shard.slots.none();
+      const bool is_left_out = cluster.slotless && has_slots && shard.slots.none();
       if (is_left_out && node.facts && node.facts->keys > 0 && m.settings.follow.empty())
         cluster.warnings.push_back(node.address +
                                    " has keys that are not the set's, and serves nothing: after FLUSHALL "

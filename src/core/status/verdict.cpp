@@ -66,6 +66,14 @@ Cause why_no_primary(const Shard& shard) {
   return cause == Cause::none ? Cause::failing_over : cause;
 }
 
+std::vector<const Node*> failed_nodes(const Shard& shard) {
+  std::vector<const Node*> nodes;
+  for (const auto& node : shard.nodes) {
+    if (node.failed()) nodes.push_back(&node);
+  }
+  return nodes;
+}
+
 // Absent: it serves, as far as anybody says.
 std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
   const auto* primary = shard.primary();
@@ -92,9 +100,7 @@ std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
                              finding.cause == Cause::no_failover;
   if (may_fail_over && word != nullptr && word->stalled && !word->majority)
     finding.cause = Cause::no_majority;
-  for (const auto& node : shard.nodes) {
-    if (node.failed()) finding.nodes.push_back(&node);
-  }
+  finding.nodes = failed_nodes(shard);
   return finding;
 }
 
@@ -197,6 +203,26 @@ void add_closed_ports(const Cluster& cluster, std::vector<Finding>& findings) {
     }
     if (!finding.nodes.empty()) findings.push_back(std::move(finding));
   }
+}
+
+// Gossip is saved only every few seconds, so after restarts a shard may own slots that nobody has heard of. Its log has
+// them, but cannot be read without a majority.
+bool may_own_unknown_slots(const Cluster& cluster, const Shard& shard) {
+  const auto* word = shard.word();
+  const auto has_data = [](const Node& node) { return node.facts && !node.arbiter; };
+  return shard.slots.none() && word != nullptr && word->stalled && !word->majority &&
+         std::ranges::any_of(shard.nodes, has_data) && cluster.unowned().any();
+}
+
+// Giving the slots away is no remedy while a shard may still have them, with their keys.
+void add_unowned(const Cluster& cluster, std::vector<Finding>& findings) {
+  const auto before = findings.size();
+  for (const auto& shard : cluster.shards) {
+    if (!may_own_unknown_slots(cluster, shard)) continue;
+    findings.push_back({Level::down, Cause::no_majority, {&shard}, failed_nodes(shard), {}});
+  }
+  if (findings.size() == before && cluster.unowned().any())
+    findings.push_back({Level::down, Cause::unowned, {}, {}, {}});
 }
 
 // Whether the server that was asked may be the one that is in trouble: few answer it, and it does not see every slot served.
@@ -321,7 +347,7 @@ Verdict judge(const Cluster& cluster) {
     if (findings.size() != before) told.insert(&shard);
   }
   if (!cut_off) {
-    if (cluster.unowned().any()) findings.push_back({Level::down, Cause::unowned, {}, {}, {}});
+    add_unowned(cluster, findings);
     add_places(cluster, told, &Node::machine, findings);
     add_places(cluster, told, &Node::zone, findings);
   }

@@ -82,6 +82,22 @@ using Names = std::vector<std::string>;
 
 }  // namespace
 
+TEST_CASE("slots are not given away while a shard without a majority may have them") {
+  auto cluster = healthy();
+  auto& shard = cluster.shards[0];
+  shard.slots.reset();
+  CHECK(judge(cluster).findings.at(0).cause == Cause::unowned);
+  fail(cluster, 0, 1);
+  fail(cluster, 1, 1);
+  Facts facts;
+  facts.voters = shard.word()->voters;
+  facts.stalled = true;
+  shard.nodes[0].facts = facts;
+  const auto verdict = judge(cluster);
+  CHECK(std::ranges::count(verdict.findings, Cause::unowned, &Finding::cause) == 0);
+  CHECK(remedy(cluster, verdict.findings.at(0)).ends_with("-h 10.0.0.1 -p 6379 CLUSTER FAILOVER TAKEOVER"));
+}
+
 TEST_CASE("a whole cluster survives any one loss, and nothing needs to be done") {
   const auto cluster = healthy();
   const auto verdict = judge(cluster);

@@ -1,0 +1,89 @@
+#include "core/status/unowned.hpp"
+
+#include <algorithm>
+
+#include "core/status/advice.hpp"
+
+namespace vswim::core::status {
+
+namespace {
+
+std::string add_slots(const Node& to, const SlotSet& slots) {
+  constexpr std::size_t ranges_max = 32;  // of a command that can be pasted
+  std::string command = "CLUSTER ADDSLOTSRANGE";
+  const auto ranges = runs(slots);
+  for (std::size_t i = 0; i < std::min(ranges.size(), ranges_max); ++i)
+    command += " " + std::to_string(ranges[i].first) + " " + std::to_string(ranges[i].last);
+  return at(to, command) + (ranges.size() > ranges_max ? " (and look again)" : "");
+}
+
+const Node& founder(const Cluster& cluster) {
+  for (const auto& shard : cluster.shards) {
+    if (shard.has_primary && shard.primary()->facts && !shard.primary()->arbiter) return *shard.primary();
+  }
+  return contact(cluster);
+}
+
+// A server that is alone may be new, or was forgotten.
+std::string remedy_of_none(const Cluster& cluster) {
+  const auto& node = contact(cluster);
+  const auto give = add_slots(founder(cluster), cluster.unowned());
+  if (cluster.forms_with > 0)
+    return "they are dealt out as soon as " + std::to_string(cluster.forms_with) +
+           " servers see each other: start those that are missing" +
+           (cluster.silent().empty() ? "" : "; only if those are lost for good with their data: " + give);
+  if (cluster.shards.size() > 1) return "give them to a server: " + give;
+  const bool keys = node.facts && node.facts->keeps.any();
+  return (keys ? "this server is alone, and has keys; if they are not needed: " + at(node, "CLUSTER RESET") +
+                     "; then "
+               : "this server is alone: ") +
+         "make a cluster (valkey-cli --cluster create " + node.address +
+         " <host:port of each other server>), or have one take it (valkey-cli --cluster add-node " +
+         node.address + " <host:port of one of its servers>)";
+}
+
+bool keeps_keys(const Shard& shard) {
+  const auto* primary = shard.primary();
+  return primary != nullptr && primary->facts && primary->facts->keeps.any();
+}
+
+}  // namespace
+
+// Where their keys are; the others to the shard that has least.
+std::string remedy_of_unowned(const Cluster& cluster) {
+  if (cluster.slotless) {
+    if (cluster.set_waits.empty()) {
+      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if all of its former "
+             "servers are forgotten, begin anew: " +
+             add_slots(founder(cluster), cluster.unowned());
+    }
+    return cluster.set_waits +
+           ". To begin at once with the data of one server, say CLUSTER ADDSLOTSRANGE 0 16383 to it";
+  }
+  if (cluster.learning) return "servers have just met, and tell each other who has which: look again in 10 s";
+  auto left = cluster.unowned();
+  const bool keys_decide = cluster.shards.size() > 1 && std::ranges::any_of(cluster.shards, keeps_keys);
+  if (left.all() && !keys_decide) return remedy_of_none(cluster);
+  std::string commands;
+  const auto add = [&](const Node& to, const SlotSet& slots) {
+    commands += (commands.empty() ? "" : "; ") + add_slots(to, slots);
+    left &= ~slots;
+  };
+  const Shard* least = nullptr;
+  for (const auto& shard : cluster.shards) {
+    const auto* primary = shard.primary();
+    if (primary == nullptr || !primary->facts) continue;
+    if (const auto keeps = primary->facts->keeps & left; keeps.any()) add(*primary, keeps);
+    const bool less = least == nullptr || shard.slots.count() < least->slots.count();
+    if ((shard.slots.any() || keeps_keys(shard)) && less) least = &shard;
+  }
+  if (left.any() && least != nullptr) add(*least->primary(), left);
+  if (commands.empty()) return "look again when a primary answers";
+  const bool alone = cluster.shards.size() == 1 && cluster.shards.front().nodes.size() == 1;
+  return (alone ? "wait while valkey-cli --cluster create runs, or MEET the servers that have them; if "
+                  "nobody has: "
+                : "give them to somebody: ") +
+         commands;
+}
+
+}  // namespace vswim::core::status
