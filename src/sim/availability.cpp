@@ -12,10 +12,7 @@ constexpr int losses_max = 4;
 constexpr int questions_max = 8;  // before each loss, half a lease apart
 
 NodeIndex any_live_node(Cluster& cluster, Rng& rng) {
-  std::vector<NodeIndex> alive;
-  for (NodeIndex index = 0; index < cluster.size(); ++index) {
-    if (cluster.node(index).alive()) alive.push_back(index);
-  }
+  const auto alive = live_nodes(cluster);
   return alive[rng.below(alive.size())];
 }
 
@@ -29,6 +26,14 @@ bool says_ok_soon(Cluster& cluster, Rng& rng) {
 }
 
 }  // namespace
+
+std::vector<NodeIndex> live_nodes(Cluster& cluster) {
+  std::vector<NodeIndex> alive;
+  for (NodeIndex index = 0; index < cluster.size(); ++index) {
+    if (cluster.node(index).alive()) alive.push_back(index);
+  }
+  return alive;
+}
 
 void check_availability(Cluster& cluster, const Formed& formed, Rng rng) {
   const auto all_serve = [&] {

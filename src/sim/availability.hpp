@@ -2,10 +2,14 @@
 // to serve again without help.
 #pragma once
 
+#include <vector>
+
 #include "base/rng.hpp"
 #include "sim/formation.hpp"
 
 namespace vswim::sim {
+
+std::vector<NodeIndex> live_nodes(Cluster& cluster);
 
 void check_availability(Cluster& cluster, const Formed& formed, Rng rng);
 

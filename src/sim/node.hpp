@@ -126,9 +126,8 @@ class Node {
   void flush_data();  // FLUSHALL; a replica refuses
   void shut_down();   // hands over, as a server that was asked to end, and runs on until it is crashed
   void go_on();       // it did not end after all
-  void report_replicas() {
-    reports_replicas_ = true;
-  }                                          // The status is never OK for a primary that reports none.
+  // The status is never OK for a primary that reports no replicas.
+  void report_replicas() { reports_replicas_ = true; }
   bool may_end() const { return may_end_; }  // as far as Core is concerned
 
   // ---- to look at

@@ -6,19 +6,13 @@
 #include <string_view>
 #include <vector>
 
+#include "sim/availability.hpp"
+
 namespace vswim::sim {
 
 namespace {
 
 constexpr int rounds_max = 12;  // Each round may forget only one server of a shard that is lost altogether.
-
-std::vector<NodeIndex> live_nodes(Cluster& cluster) {
-  std::vector<NodeIndex> alive;
-  for (NodeIndex index = 0; index < cluster.size(); ++index) {
-    if (cluster.node(index).alive()) alive.push_back(index);
-  }
-  return alive;
-}
 
 bool all_slots_are_served(Cluster& cluster) {
   auto serving = live_nodes(cluster);
