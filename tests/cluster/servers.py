@@ -86,6 +86,8 @@ class Server:
         }
         if "libtsan" in PRELOAD:  # it loses a process that forks and goes on
             settings["swim.keeper"] = "no"
+        if PRELOAD:  # The memory test of a crash report would read the sanitizer's own memory.
+            settings["crash-memcheck-enabled"] = "no"
         if self.native:
             settings |= {"cluster-enabled": "yes", "cluster-node-timeout": 2000, "repl-diskless-sync-delay": 0}
         settings |= self.config
@@ -99,7 +101,7 @@ class Server:
             lines.append(" ".join(["loadmodule", str(self.module), *map(str, self.module_arguments)]))
         for key, value in self.settings().items():
             for one in value if isinstance(value, list) else [value]:
-                lines.append(f"{key} {one}")
+                lines.append(f'{key} "{one}"' if isinstance(one, pathlib.Path) and " " in str(one) else f"{key} {one}")
         path = self.folder / "server.conf"
         built = rf"^loadmodule ({re.escape(str(ROOT))}\S+)"  # The path of the repository may contain spaces.
         path.write_text("".join(re.sub(built, r'loadmodule "\1"', line) + "\n" for line in lines))
@@ -111,8 +113,9 @@ class Server:
         if not self.native and not self.module.exists():
             raise AssertionError(f"{self.module} is not built")
         environment = dict(self.environment)
+        sanitizer = [] if self.native else PRELOAD.split()  # The faults of a stock server are not our business.
         # LD_PRELOAD cannot name a path with spaces, so it gets copies.
-        if preloads := [*PRELOAD.split(), *(shutil.copy(library, new_folder()) for library in self.preloads)]:
+        if preloads := [*sanitizer, *(shutil.copy(library, new_folder()) for library in self.preloads)]:
             environment["LD_PRELOAD"] = " ".join(map(str, preloads))
         if PRELOAD:
             environment |= SANITIZER_OPTIONS

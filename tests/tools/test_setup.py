@@ -82,6 +82,18 @@ def test_a_second_run_needs_no_network(machine):
     assert not machine.calls("apt-get")
 
 
+def test_a_server_that_the_user_has_built_is_kept(machine):
+    machine.program("build/servers/8.0/valkey-server", "echo mine")
+    assert machine.setup("--for", "demo", "--force").returncode == 0
+    assert "mine" in (machine.folder / "build/servers/8.0/valkey-server").read_text()
+
+
+def test_conda_forge_provides_a_version_that_debian_has_dropped(machine):
+    machine.program("bin/apt-cache", "")
+    machine.setup("--for", "demo", "--server", "9.1")
+    assert machine.calls("micromamba create .* -c conda-forge valkey-server=9.1")
+
+
 def test_root_is_needed_only_for_missing_packages(machine):
     machine.program("bin/id", "echo 1000")
     assert machine.setup("--for", "test", missing="none").returncode == 0

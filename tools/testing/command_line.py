@@ -4,7 +4,7 @@ Without arguments, it runs the default tier. Name parts to run only those. Other
   -R REGEX   runs the test programs and scripts whose names match, whatever their tier
   -L LABEL   runs the tests of the CI tier that have this label, such as model or server_8.0
   -N         lists the tests instead of running them
--R and -L do not add runs under a sanitizer; use --asan or --tsan for those.
+-R and -L do not add runs under a sanitizer; use --asan or --tsan for those. They install Valkey 9.0 only with --release.
 """
 import argparse
 import dataclasses
@@ -110,6 +110,7 @@ def parse(arguments: list[str], in_ci: bool = False) -> Request:
 
     tier = "release" if options.release else "ci" if options.ci or in_ci else "default"
     reached = last.get("reach", reach(tier, ctest_options))
+    requested = names + options.added
     if not names:
         names = [part.name for part in parts_of(tier)]
         names += [part.name for part in parts_of(reached) if part.preset in ("release", "mutation")]
@@ -118,7 +119,9 @@ def parse(arguments: list[str], in_ci: bool = False) -> Request:
         parts = [part for part in parts if not part.servers and part.name != "mutations"]
     if not parts:
         parser.error("--quick leaves out all the parts that were named")
-    needed = max([reached, *(part.tier or "ci" for part in parts)], key=TIERS.index)
+    # A pattern can select any test, but only an explicit request installs what the release tier needs.
+    levels = [tier, min(reached, "ci", key=TIERS.index), *(part.tier or "ci" for part in parts if part.name in requested)]
+    needed = max(levels, key=TIERS.index)
     setup = None if options.no_setup else needed.replace("default", "test")
     repeats_some = bool(last and set(arguments) - {"--rerun-failed", "--no-setup"})
     return Request(tier, parts, ctest_options, setup, reached, last.get("seed", random.randrange(10**4, 10**9)), repeats_some)
