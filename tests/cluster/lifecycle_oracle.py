@@ -22,7 +22,6 @@ class History:
         self.key, self.confirmed = key, confirmed
         self.served = sorted((o for o in operations if o.outcome == DONE), key=lambda o: o.sent)
         self.adds = written(operations, "add")
-        self.removals = [o for o in operations if o.kind == "remove"]
 
     def holds(self, copy, change):
         if copy.jobs is None:
@@ -51,24 +50,37 @@ class History:
         survivors = [c for c in loss.after.copies if (self.confirmed or c.running) and self.holds(c, change)]
         return None in owners or not owners <= {copy.shard for copy in survivors}
 
-    def undone_by(self, look, change):
-        if change.kind == "remove":
-            return bool(look.result & change.value)
-        may_be_removed = any(change.value in o.value and o.sent < look.replied for o in self.removals)
-        return change.value not in look.result and not may_be_removed
+
+def undone_changes(operations):
+    """Yields acknowledged changes with the first look that contradicts them. The operations of one client do not overlap."""
+    added, removed = {}, {}  # by job
+    for operation in sorted(operations, key=lambda o: o.sent):
+        if operation.kind == "remove":
+            for job in operation.value:
+                added.pop(job, None)  # also if the outcome is unknown
+        if operation.outcome != DONE:
+            continue
+        if operation.kind == "add":
+            added[operation.value] = operation
+        elif operation.kind == "remove":
+            removed |= dict.fromkeys(operation.value, operation)
+        else:
+            yield from ((added.pop(job), operation) for job in added.keys() - operation.result)
+            yield from ((removed.pop(job), operation) for job in removed.keys() & operation.result)
 
 
 def judge_jobs(key, operations, losses, confirmed):
-    history, looks = History(key, operations, confirmed), done(operations, "look")
-    yield from without_cause(history.adds, [(job, look) for look in looks for job in look.result])
+    history, first_seen = History(key, operations, confirmed), {}
+    for look in done(operations, "look"):
+        first_seen |= dict.fromkeys(look.result.difference(first_seen), look)
+    yield from without_cause(history.adds, first_seen.items())
     owners = [history.owners(loss) for loss in losses]
-    for change in done(operations, "add", "remove"):
+    for change, look in undone_changes(operations):
         excuses = (
             loss.before.ended for loss, shards in zip(losses, owners)
             if change.sent < loss.after.ended and history.is_excused(change, loss, shards)
         )  # fmt: skip
-        look = next((o for o in looks if o.sent > change.replied and history.undone_by(o, change)), None)
-        if look and not any(moment < look.replied for moment in excuses):
+        if not any(moment < look.replied for moment in excuses):
             rule = "confirmed_change_undone" if confirmed else "older_copy_won"
             yield Finding(rule, f"{change.kind} {change.value} of {key}", [change, look])
             return
