@@ -433,9 +433,12 @@ def test_a_primary_that_is_stopped_waits_for_its_syncing_replica(cluster_that_re
     primary.terminate()
     wait_until(lambda: "a replica is still syncing" in primary.log(), "the primary postpones its shutdown")
     keys |= load_keys(cluster.addresses, 100, name="meanwhile")
-    check(primary.alive(), "the primary did not wait")
+    attempts = primary.log().count("Background RDB transfer started")
+    primary.kill_children()
+    wait_until(lambda: primary.log().count("Background RDB transfer started") > attempts, "the failed sync is tried again")
+    equal(primary.log().count("shutdown: writes are held"), 1, "attempts to hand over")
     primary.call("CONFIG", "SET", "rdb-key-save-delay", 0)
-    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")  # The next attempt to sync is fast.
+    primary.kill_children()  # The next attempt to sync is fast.
     equal(primary.wait_exit(90), 0, "exit code")
     wait_until(lambda: cluster.shard_of(slots[0])[::2] == (replica, slots), "the replica has all slots of its shard")
     equal(missing_keys([server.address for server in cluster.running()], keys), [], "lost keys")

@@ -86,7 +86,8 @@ bool only_syncing_replicas(const Machine& m) {
   for (const auto& node : m.reachable_peers()) {
     const auto* answer = offset_since(m, node, m.end.asked);
     if (answer != nullptr && may_be_named(m, node, *answer)) return false;
-    syncing |= answer != nullptr && !answer->synced && report.replicas > 0;
+    // Once the wait has begun, it also covers the time between a sync that fails and the next attempt.
+    syncing |= answer != nullptr && !answer->synced && (report.replicas > 0 || m.end.sync_limit.has_value());
   }
   return syncing && has_possible_heirs(m);
 }
