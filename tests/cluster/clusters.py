@@ -103,7 +103,8 @@ class Cluster:
         )  # fmt: skip
         for replica, primary in pairs:
             equal(replica.call("CLUSTER", "REPLICATE", primary.id()), "OK", "REPLICATE")
-        self.wait_ok(limit_s=limit_s)
+        if primaries:
+            self.wait_ok(limit_s=limit_s)
 
     def wait_ok(self, servers=None, limit_s=60, covered=SLOTS):
         """All of them agree on a whole, healthy cluster: state ok, nobody suspect, every replica's link up."""

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Shutdowns, replacements, full disks and endless scripts do not stop a shard, and SWIM.STATUS says what clients get."""
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -530,6 +531,33 @@ def test_a_takeover_keeps_cluster_enable(restarted):
         wait_until(lambda: survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), "TAKEOVER is accepted")
         wait_until(lambda: survivor.call("SET", "key", "new"), "the survivor serves")
         check("CROSSSLOT" in str(survivor.ask("MSET", "a", 1, "b", 2)), "it is still a cluster")
+
+
+def test_the_remedies_bring_back_slots_that_only_the_shard_log_has():
+    """The servers fail within seconds of getting their slots, before they have saved what gossip says of them."""
+    survivor, *lost = cluster = Cluster(3, config=DUMPS).start()
+    cluster.create_small([], [(replica, survivor) for replica in lost])
+    wait_until(lambda: survivor.cluster_info()["swim_shard_data_voters"] == "3", "all three vote")
+    saved = survivor.folder / "nodes.conf.swim"
+    survivor.call("CONFIG", "SET", "cluster-announce-human-nodename", "saved-just-now")
+    wait_until(lambda: b"saved-just-now" in saved.read_bytes(), "the gossip is saved")
+    survivor.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_until(lambda: survivor.call("SET", "key", "value"), "the first write")
+    survivor.call("SAVE")
+    cluster.kill()
+    survivor.start()
+    for newcomer in Cluster(2).start():
+        newcomer.call("CLUSTER", "MEET", *survivor.address)
+    wait_until(lambda: len(survivor.nodes()) == 5, "the new servers have joined")
+    follow(wait_verdict(survivor, "down", "no-majority")["findings"][0], survivor)
+
+    def serves():
+        for finding in status(survivor)["findings"]:
+            for command in re.findall(rf"-p {survivor.port} (CLUSTER ADDSLOTSRANGE [\d ]+)", finding["remedy"]):
+                survivor.ask(*command.split())
+        return survivor.ask("GET", "key") == "value"
+
+    wait_until(serves, "the key is served again", 60)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import pytest
 
 from clusters import new_primary
 from harness import HOST, Cluster, RespError, Server, Skipped, Writer, check, equal, load_keys, main
-from harness import missing_keys, new_folder, say, wait_until
+from harness import PRELOAD, missing_keys, new_folder, say, wait_until
 from network import OPERATOR
 
 pytestmark = pytest.mark.module_only("native clusters have no secret")
@@ -240,7 +240,7 @@ def test_garbage_and_replays_are_counted_and_harmless():
                     sent += 4
             grown = resident_kb(target) - memory
             say(f"flooded with {sent} datagrams; {target} grew by {grown} KB, the writer's keys included")
-            check(grown < 10 * 1024, f"{target} grew by {grown} KB")
+            check(PRELOAD or grown < 10 * 1024, f"{target} grew by {grown} KB")  # A sanitizer keeps freed memory.
             answers = 0
             try:
                 while True:

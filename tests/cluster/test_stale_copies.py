@@ -189,13 +189,31 @@ def test_keys_that_are_loaded_after_their_slot_has_moved_are_reported():
         equal((event["keys"], event["slots"]), (1, str(slot_of("b"))), "what it has deleted")
 
 
+def test_keys_that_are_lost_in_a_dispute_over_a_slot_are_reported():
+    cluster, slot = Cluster(2, config=DUMPS | {"cluster-require-full-coverage": "no"}).start(), slot_of("b")
+    for number, server in enumerate(cluster):
+        server.call("CLUSTER", "ADDSLOTS", number)
+    cluster.create_small([], [])
+    for server in cluster:
+        shut_down(server)
+    for server in cluster:  # Each takes the slot while the other is down.
+        server.start()
+        wait_until(lambda s=server: s.call("CLUSTER", "ADDSLOTS", slot), f"{server} takes the slot", 60)
+        wait_until(lambda s=server: s.call("SET", "b", s.name), f"{server} serves it")
+        shut_down(server)
+    cluster.start()
+    (event,) = wait_until(lambda: dropped(cluster[0]), "the loss is reported", 60)
+    equal((event["keys"], event["slots"]), (1, str(slot)), "what was deleted")
+    check("higher claim" in event["cause"], event)
+
+
 @pytest.mark.also_on("8")
 def test_a_set_forms_around_the_newest_dump_of_one_history():
     data = DataSet(3, 0)
     primary, _ = plain_pair({"repl-diskless-sync-delay": 0})
     for value, server in zip(("oldest", "newest", "newest"), data.servers):
         primary.call("SET", "key", value)
-        primary.call("SAVE")
+        wait_until(lambda: primary.call("SAVE"), "the process that served the full sync has ended")
         shutil.copy(primary.folder / "dump.rdb", server.folder)
     data.servers[0].config["replica-priority"] = 1
     equal(data.start().primary(), data.servers[2], "the first primary")
