@@ -261,6 +261,8 @@ void Host::report_engine(Instant now) {
   report_wanted_ = false;
   core::EngineReport report = engine_.report(now);
   report.uses_other_databases = keys_.has_foreign_database && !slotless_ && !other_databases().empty();
+  report.rejected_writes =
+      report.is_replica && core_.routing().outside && engine_.rejected_writes.any(api_, ctx_);
   next_beat_ = now + (report == reported_ ? idle_interval : pulse_interval);
   reported_ = report;
   situation_.native_replica = engine_.native_replica();

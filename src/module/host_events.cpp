@@ -88,6 +88,7 @@ void Host::loading_changed(std::uint64_t what) {
   situation_.loading = begins;
   filter_.router.functions_changed();
   engine_.set_loading(begins);
+  engine_.rejected_writes.forget(api_, ctx_);
   graceful_.set_loading(begins);
   report_wanted_ = true;
   if (begins) {

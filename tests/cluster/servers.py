@@ -91,6 +91,8 @@ class Server:
         if self.native:
             settings |= {"cluster-enabled": "yes", "cluster-node-timeout": 2000, "repl-diskless-sync-delay": 0}
         settings |= self.config
+        if self.version == "redis-6.2":
+            del settings["enable-debug-command"]
         if self.native:
             settings = {k: v for k, v in settings.items() if not k.startswith("swim.")}
         return settings

@@ -5,11 +5,10 @@ import shutil
 import pytest
 
 from harness import Cluster, check, equal, main, wait_until
-from test_follow import ON_DISK, command_takeover, follow, follows, list_of, native_cluster, restart_with_module, wait_ready
+from sources import PLAIN
+from test_follow import command_takeover, follow, follows, list_of, native_cluster, restart_with_module, wait_ready
 
 pytestmark = pytest.mark.module_only("from plain servers to the module")
-
-PLAIN = ON_DISK | {"cluster-enabled": "no", "swim.slots": "no", "repl-diskless-sync-delay": 0}
 
 
 def fill(server, prefix):

@@ -56,12 +56,18 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
     report.notes.emplace_back(
         "that cluster runs this module, too. It is followed and not joined, because its swim.follow does not "
         "name the same servers");
+  const auto silence = m.outside.watch.silence(m.now);
+  const auto silent_s = static_cast<std::uint64_t>(silence.value_or(Duration{}).ms() / 1'000);
+  if (silence) lacks("the cluster that is followed has not answered for " + std::to_string(silent_s) + " s");
   if (!m.settings.slots && picture->shards.size() > 1)
     lacks("a set (swim.slots no) has one shard, and that cluster has more");
   SlotSet covered;
   for (const auto& shard : picture->shards) {
     covered |= shard.slots;
     if (has_come(m, shard)) continue;
+    if (!shard.newer_redis.empty())
+      lacks(shard.primary.text() + " runs Redis " + shard.newer_redis +
+            ", whose writes and dumps Valkey cannot all read: only Redis 6.2 to 7.2 can be followed");
     FollowedShard row{slots_text(shard.slots, ranges_max), shard.primary.text(), {}, false};
     for (const auto& [node, word] : words) {
       if (word.primary != row.primary) continue;
@@ -72,7 +78,7 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
       row.follower = endpoint.substr(0, endpoint.find(' '));
       row.linked = word.linked;
       row.behind = word.behind;
-      row.seconds = seconds_behind(shard, endpoint_of(m.view, m.settings, node));
+      row.seconds = std::max(silent_s, seconds_behind(shard, endpoint_of(m.view, m.settings, node)));
       for (const auto& text : {word.trouble, word.obstacle}) {
         if (!text.empty()) lacks(text);
       }

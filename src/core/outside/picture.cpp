@@ -89,6 +89,17 @@ void add_slots(const std::vector<std::string_view>& words, SlotSet& slots) {
 
 std::string_view address_in(std::string_view word) { return word.substr(0, word.find('@')); }
 
+// Valkey forked from Redis 7.2, and reports that as its redis_version.
+std::string_view newer_redis_in(std::string_view info) {
+  constexpr std::pair<std::uint64_t, std::uint64_t> forked_from{7, 2};
+  const auto version = info_value(info, "redis_version");
+  const auto parts = split(version, '.');
+  if (parts.size() < 2 || !info_value(info, "valkey_version").empty()) return {};
+  const std::pair release{parse_number(parts[0], number_max).value_or(0),
+                          parse_number(parts[1], number_max).value_or(0)};
+  return release > forked_from ? version : std::string_view{};
+}
+
 }  // namespace
 
 std::string_view info_value(std::string_view text, std::string_view name) {
@@ -138,20 +149,27 @@ std::optional<std::vector<OutsideShard>> outside_shards(const Reply& slots, cons
   return shards;
 }
 
+std::uint64_t keys_in(std::string_view info) {
+  std::uint64_t keys = 0;
+  for (const auto line : split(info, '\n')) {
+    if (!line.starts_with("db") || line.find(":keys=") == std::string_view::npos) continue;
+    const auto fields = line.substr(line.find('=') + 1);
+    keys += parse_number(fields.substr(0, fields.find_first_of(",\r")), number_max).value_or(0);
+  }
+  return keys;
+}
+
 bool add_replication(OutsideShard& shard, std::string_view info) {
   shard.answers = info_value(info, "role") == "master";
   shard.history = info_value(info, "master_replid");
   shard.former_history = info_value(info, "master_replid2");
   shard.offset = parse_number(info_value(info, "master_repl_offset"), number_max).value_or(0);
   shard.followers.clear();
-  shard.keys = 0;
+  shard.keys = keys_in(info);
+  shard.newer_redis = newer_redis_in(info);
   for (auto line : split(info, '\n')) {
     if (line.ends_with('\r')) line.remove_suffix(1);
     const auto colon = line.find(':');
-    if (line.starts_with("db") && line.find(":keys=") != std::string_view::npos) {
-      const auto fields = line.substr(line.find('=') + 1);
-      shard.keys += parse_number(fields.substr(0, fields.find(',')), number_max).value_or(0);
-    }
     if (!line.starts_with("slave") || colon == std::string_view::npos || colon == 5) continue;
     if (!parse_number(line.substr(5, colon - 5), port_max)) continue;  // slave_repl_offset and the like
     if (auto follower = follower_in(line.substr(colon + 1))) shard.followers.push_back(std::move(*follower));

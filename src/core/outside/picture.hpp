@@ -31,7 +31,8 @@ struct OutsideShard {
   std::string history, former_history;
   std::uint64_t offset = 0, keys = 0;
   std::vector<OutsideFollower> followers;
-  bool migrates = false;  // An atomic slot migration is under way.
+  std::string newer_redis;  // Its version, if it is a Redis whose commands and dumps Valkey does not know.
+  bool migrates = false;    // An atomic slot migration is under way.
   bool has(std::string_view other) const {
     return !other.empty() && (history == other || former_history == other);
   }
@@ -61,7 +62,8 @@ bool names_the_same(std::string_view setting, const std::vector<ServerAddress>& 
 
 // By CLUSTER SLOTS; a server that does not tell its own address is where it was `asked`. Absent: that is no such reply.
 std::optional<std::vector<OutsideShard>> outside_shards(const Reply& slots, const ServerAddress& asked);
-// What INFO replication keyspace adds. False: it is no primary.
+std::uint64_t keys_in(std::string_view info);  // by INFO keyspace
+// What INFO replication keyspace server adds. False: it is no primary.
 bool add_replication(OutsideShard& shard, std::string_view info);
 
 // What a server says of its own slots in CLUSTER NODES. Absent: there is no such line.

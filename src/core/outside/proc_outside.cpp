@@ -3,6 +3,7 @@
 #include "core/outside/outside.hpp"
 
 #include <algorithm>
+#include <tuple>
 
 #include "core/failover/standing.hpp"
 #include "core/formation/formation.hpp"
@@ -26,13 +27,18 @@ std::optional<Address> bus_of(const Machine& m, const ServerAddress& server) {
   return port > 65'535 ? std::nullopt : Address::parse(server.host, static_cast<std::uint16_t>(port));
 }
 
-void choose_by_keys(Machine& m) {
-  for (const auto& shard : m.outside.watch.picture()->shards) {
-    if (!shard.answers && with_keys(m, shard.slots).any()) m.outside.chosen = shard.id;
-  }
+// Returns false if no shard has a slot with keys on this server.
+bool choose_by_keys(Machine& m) {
+  const auto slots_with_keys = [&](const OutsideShard& shard) { return with_keys(m, shard.slots).count(); };
+  const auto& shards = m.outside.watch.picture()->shards;
+  const auto most = std::ranges::max_element(shards, {}, slots_with_keys);
+  if (most == shards.end() || slots_with_keys(*most) == 0) return false;
+  m.outside.chosen = most->id;
+  return true;
 }
 
-// A dump tells whose data it is, and the stream does. Without either the shard that has fewest followers is taken, and kept.
+// A dump and the stream tell whose data this is. After loading an append-only file only the keys do. An empty server takes the
+// shard that has the fewest followers.
 void choose(Machine& m) {
   auto& s = m.outside;
   const auto& shards = s.watch.picture()->shards;
@@ -43,10 +49,10 @@ void choose(Machine& m) {
       record ? std::ranges::find(shards, record->value.primary, &OutsideShard::primary) : shards.end();
   if (same != shards.end() || noted != shards.end()) {
     s.chosen = (same != shards.end() ? same : noted)->id;
-  } else if (shard_outside(m) == nullptr && follows_outside(m)) {
+  } else if (shard_outside(m) == nullptr && follows_outside(m) && !choose_by_keys(m)) {
     // These keys may be the last copy of a primary that does not answer: another shard's would replace them.
     const auto is_silent = [](const auto& shard) { return !shard.answers; };
-    if (m.engine.report.keys > 0 && std::ranges::any_of(shards, is_silent)) return choose_by_keys(m);
+    if (m.engine.report.keys > 0 && std::ranges::any_of(shards, is_silent)) return;
     std::vector<const OutsideShard*> fewest;
     for (const auto& shard : shards) {
       if (!shard.answers) continue;
@@ -94,16 +100,20 @@ std::optional<ShardId> better_place(const Machine& m) {
     return id ? shard_of(*id) : std::nullopt;
   }
   std::vector<NodeId> beside{m.view.self()};
-  for (const auto& [id, at] : m.outside.watch.companions()) {
-    if (std::ranges::find(followed->followers, at, &OutsideFollower::at) == followed->followers.end())
-      continue;
+  for (const auto& companion : m.outside.watch.companions()) {
+    const auto& id = companion.first;
+    const auto is_it = [&](const OutsideFollower& one) { return m.outside.watch.is_at(id, one.at); };
+    if (std::ranges::none_of(followed->followers, is_it)) continue;
     if (id != m.view.self() && m.view.info(id) == nullptr)
       return std::nullopt;  // Its priority is not known yet.
     beside.push_back(id);
   }
   const bool by_id = std::ranges::any_of(beside, [&](const NodeId& id) { return priority_of(m, id) == 0; });
+  // A follower that already has replicas stays where it is, so newcomers have to join it.
   return shard_of(std::ranges::min(beside, {}, [&](const NodeId& id) {
-    return std::pair(preference_of(m, by_id ? m.view.self() : id), id);
+    const auto shard = shard_of(id);
+    const bool is_alone = !shard || m.view.members_of(*shard).size() < 2;
+    return std::tuple(is_alone, preference_of(m, by_id ? m.view.self() : id), id);
   }));
 }
 
@@ -150,6 +160,12 @@ void publish_followed(Machine& m) {
   const auto* present = m.view.global().value(key);
   if (present == nullptr ? !wanted : *present == wanted) return;
   s.published = write_gossip(m, contract::Scope::global, {{key, wanted, m.view.global().revision(key)}});
+}
+
+// When all servers of a set have lost their disks after the migration, swim.follow serves as their seeds.
+bool has_to_form_anew(const Machine& m) {
+  return !m.settings.slots && m.outside.watch.source_is_gone() && m.only_member() && !cluster_has_slots(m) &&
+         m.view.members().size() >= m.settings.follow.size();
 }
 
 // The log has them a moment before their former primary is closed.
@@ -250,6 +266,12 @@ void step_outside(Machine& m) {
   if (s.ended) return;
   if (!s.settled && has_its_slots(m)) {
     s.settled = true;
+    m.dirty = true;
+  }
+  if (!s.over && has_to_form_anew(m)) {
+    m.note(NoteLevel::notice,
+           "all servers of swim.follow run this module and have no keys: forming a new set");
+    s.settled = s.over = true;
     m.dirty = true;
   }
   if (!s.over && every_slot_has_owner(m)) {

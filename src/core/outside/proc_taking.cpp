@@ -125,7 +125,7 @@ void guard(Machine& m) {
   const auto& record = m.log.outside();
   if (!record || !record->value.taken || !m.primary_here || !s.taking.idle() || s.guard_question != 0) return;
   if (!m.every(guard_interval, s.next_guard)) return;
-  s.guard_question = ask(m, record->value.primary, {{"INFO", "swim"}, {"CLUSTER", "NODES"}});
+  s.guard_question = ask(m, record->value.primary, {{"INFO", "replication", "swim"}, {"CLUSTER", "NODES"}});
 }
 
 void on_guard_answer(Machine& m, const OutsideAnswer& answer) {
@@ -134,14 +134,19 @@ void on_guard_answer(Machine& m, const OutsideAnswer& answer) {
   const auto& record = m.log.outside();
   if (!answer.all(2) || !record || !record->value.taken) return;
   if (!reply_error(answer.replies[0]).empty()) return;
-  if (runs_module(reply_text(answer.replies[0]))) {  // it has come as what it is to be
+  const auto info = reply_text(answer.replies[0]);
+  const bool is_replica = info_value(info, "role") == "slave";
+  // On the way back it follows this server without the module, and is promoted later.
+  const bool follows_this = is_replica && info_value(info, "master_link_status") == "up" &&
+                            info_value(info, "master_replid") == m.engine.report.history;
+  if (runs_module(info) || follows_this) {
     if (next_may_go(m, s.write))
       s.write = write_log(m, {{std::string(outside_key), std::nullopt, record->revision}});
     return;
   }
   const auto own = own_slots(reply_text(answer.replies[1]));
   const bool plain = is_plain(answer.replies[1]);
-  if (!plain && (!own || own->slots.none())) return;
+  if (is_replica || (!plain && (!own || own->slots.none()))) return;
   m.note(NoteLevel::warning,
          record->value.primary.text() +
              " was started without this module and wants to serve slots that are served here: they are "
@@ -210,6 +215,10 @@ OutsideWord outside_word(const Machine& m, std::uint64_t number) {
   if (engine.uses_other_databases && word.obstacle.empty() && word.trouble.empty())
     word.trouble =
         word.primary + " has keys outside database 0, which this cluster cannot serve: move or delete them";
+  if (engine.rejected_writes && word.trouble.empty())
+    word.trouble = "the follower of " + word.primary +
+                   " could not apply some of its writes. Its log names the commands: load the modules that "
+                   "provide them, delete its dump, and restart it";
   word.linked = engine.is_replica && engine.link_up && !engine.sync_in_progress;
   const auto* shard = shard_outside(m);
   if (shard != nullptr && shard->offset > engine.offset) word.behind = shard->offset - engine.offset;

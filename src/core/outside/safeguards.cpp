@@ -79,7 +79,8 @@ bool resumed_from_file(const Machine& m) {
 bool keeps_newer_copy(Machine& m, const ShardId& place) {
   const auto primary = m.view.primary_of(place);
   const auto* theirs = primary ? m.view.info(*primary) : nullptr;
-  if (theirs == nullptr) return true;  // Its version is not known yet.
+  // Its version is not known yet. Before the takeover a shard publishes no primary, and there is nothing to protect.
+  if (theirs == nullptr) return cluster_has_slots(m);
   const auto& own = m.engine.report;
   if (!theirs->resumed || own.history != theirs->origin.history || own.offset <= theirs->origin.offset)
     return false;

@@ -70,7 +70,14 @@ void compare_users(const std::string& followed, const Reply& there, const Reply&
     return;
   }
   const auto own = users_in(here);
-  for (const auto& [name, rules] : users_in(there)) {
+  const auto theirs = users_in(there);
+  for (const auto& [name, rules] : own) {
+    if (theirs.contains(name)) continue;
+    auto& remark = found.remarks.emplace_back("user ");
+    remark.append(name).append(" does not exist at ").append(followed);
+    remark.append(": if it was deleted there, run ACL DELUSER here");
+  }
+  for (const auto& [name, rules] : theirs) {
     const auto same = own.find(name);
     if (same == own.end()) {
       found.users.push_back({"ACL", "SETUSER", name});

@@ -17,7 +17,7 @@ constexpr std::size_t servers_max = 1'000;  // of whatever the other side tells
 using Commands = std::vector<std::vector<std::string>>;
 
 // A server of a set refuses CLUSTER as a plain one does.
-const Commands who = {{"INFO", "replication", "swim", "server"},
+const Commands who = {{"INFO", "replication", "swim", "server", "keyspace"},
                       {"CLUSTER", "INFO"},
                       {"CONFIG", "GET", "swim.follow"},
                       {"CLUSTER", "MYID"}};
@@ -25,7 +25,7 @@ const Commands all = {
     who[0], who[1], who[2], who[3], {"CLUSTER", "SLOTS"}, {"CLUSTER", "SHARDS"}, {"CLUSTER", "NODES"}};
 constexpr std::size_t info_at = 0, cluster_at = 1, setting_at = 2, id_at = 3, map_at = 4, shards_at = 5,
                       nodes_at = 6;
-const Commands replication = {{"INFO", "replication", "keyspace"}};
+const Commands replication = {{"INFO", "replication", "keyspace", "server"}};
 const Commands replication_and_sentinels = {replication[0], {"PUBSUB", "NUMSUB", "__sentinel__:hello"}};
 
 const Commands replication_and_migrations = {replication[0], {"CLUSTER", "GETSLOTMIGRATIONS"}};
@@ -65,6 +65,7 @@ void OutsideWatch::begin(const std::vector<ServerAddress>& named) {
   asked_plain_.reset();
   sources_.clear();
   strangers_.clear();
+  empty_companions_.clear();
   const auto add = [&](const ServerAddress& at) {
     if (std::ranges::find(sources_, at) == sources_.end() && sources_.size() < servers_max)
       sources_.push_back(at);
@@ -114,9 +115,23 @@ void OutsideWatch::finish(Instant now) {
     picture_->asked_at = began_;
     trouble_.clear();
   }
+  source_is_gone_ = !picture_ && std::ranges::all_of(named_, [&](const ServerAddress& at) {
+    return empty_companions_.contains(at);
+  });
   ++rounds_;
   phase_ = Phase::resting;
   next_round_ = now + (picture_ ? interval : interval_without);
+}
+
+bool OutsideWatch::is_at(const NodeId& companion, const ServerAddress& at) const {
+  const auto names = asked_at_.find(companion);
+  return names != asked_at_.end() && (names->second.contains(at) || companions_.at(companion) == at);
+}
+
+std::optional<Duration> OutsideWatch::silence(Instant now) const {
+  constexpr Duration recent = seconds(5);
+  if (!picture_ || now < picture_->asked_at + recent) return std::nullopt;
+  return now - picture_->asked_at;
 }
 
 void OutsideWatch::look_again_after(Instant change) {
@@ -151,11 +166,11 @@ bool OutsideWatch::on_answer(Instant, const OutsideAnswer& answer) {
   return true;
 }
 
-// Who may not be asked counts as such: a server that joins by mistake takes nobody's slots away.
+// A server that refuses CONFIG GET may belong to a cluster that is only to be followed, and must not be joined.
 bool OutsideWatch::is_configured_alike(const OutsideAnswer& answer) const {
   const auto& reply = answer.replies[setting_at];
   const auto* value = value_of(reply, who[setting_at].back());
-  return value == nullptr ? !reply_error(reply).empty() : names_the_same(reply_text(*value), named_);
+  return value != nullptr && names_the_same(reply_text(*value), named_);
 }
 
 // A server of this module's that has no place yet, or shows another cluster's, or is of this server's set.
@@ -164,13 +179,17 @@ bool OutsideWatch::note_companion(const ServerAddress& at, const OutsideAnswer& 
   const auto info = reply_text(answer.replies[info_at]), cluster = reply_text(answer.replies[cluster_at]);
   if (!runs_module(info)) return false;
   const auto id = node_in(info) ? node_in(info) : NodeId::parse(reply_text(answer.replies[id_at]));
+  const bool may_be_alike = is_configured_alike(answer) || !reply_error(answer.replies[setting_at]).empty();
+  const bool waits = may_be_alike && info_value(cluster, "cluster_slots_assigned") != "16384";
+  if (waits && keys_in(info) == 0) empty_companions_.insert(at);
   if (!id || *id == self_) return true;
-  const bool waits = is_configured_alike(answer) && info_value(cluster, "cluster_slots_assigned") != "16384";
   const auto followed = info_value(cluster, "swim_follows");
   // A member of another cluster that has kept its own swim.follow says "nobody-yet" for a moment at each start.
-  const bool follows = !followed.empty() && (followed != "nobody-yet" || is_configured_alike(answer));
-  if ((waits || follows) && companions_.size() < servers_max)
+  const bool follows = !followed.empty() && (followed != "nobody-yet" || may_be_alike);
+  if ((waits || follows) && companions_.size() < servers_max) {
     companions_[*id] = {answer.ip.empty() ? at.host : answer.ip, at.port};
+    asked_at_[*id].insert(at);
+  }
   return waits || follows;
 }
 
@@ -222,7 +241,9 @@ void OutsideWatch::on_source(const ServerAddress& at, const OutsideAnswer& answe
     return;
   }
   for (const auto& reply : answer.replies) {
-    if (reply_error(reply).empty() || &reply == &answer.replies[setting_at]) continue;
+    // Redis 6.2 has no CLUSTER SHARDS.
+    const bool optional = &reply == &answer.replies[setting_at] || &reply == &answer.replies[shards_at];
+    if (optional || reply_error(reply).empty()) continue;
     trouble_ = at.text() + ": " + std::string(reply_error(reply));
     return;
   }

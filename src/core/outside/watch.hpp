@@ -31,6 +31,10 @@ class OutsideWatch {
 
   const std::optional<OutsidePicture>& picture() const { return picture_; }
   const std::map<NodeId, ServerAddress>& companions() const { return companions_; }
+  bool is_at(const NodeId& companion, const ServerAddress& at) const;  // also under an announced name
+  std::optional<Duration> silence(Instant now) const;  // the age of the picture, if that is out of date
+  // Every server that swim.follow names runs this module and has no keys, so there is nothing to follow or to lose.
+  bool source_is_gone() const { return source_is_gone_; }
   std::uint64_t rounds() const { return rounds_; }  // that are over
   const std::string& trouble() const { return trouble_; }
 
@@ -54,6 +58,9 @@ class OutsideWatch {
   std::deque<ServerAddress> sources_;  // still to be asked in this round
   std::set<ServerAddress> strangers_;  // who follow a primary there: companions, or its own replicas
   std::map<NodeId, ServerAddress> companions_;
+  std::map<NodeId, std::set<ServerAddress>> asked_at_;  // the addresses under which companions have answered
+  std::set<ServerAddress> empty_companions_;            // in this round
+  bool source_is_gone_ = false;
   std::map<std::uint64_t, Open> open_;
   std::optional<ServerAddress> source_;       // who told last
   std::optional<ServerAddress> asked_plain_;  // a primary that its replica named, in this round

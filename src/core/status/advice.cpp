@@ -333,6 +333,8 @@ std::string shard_name(const Cluster& cluster, const Shard& shard) {
 }
 
 std::string summary(const Cluster& cluster, const Verdict& verdict) {
+  if (verdict.level == Level::risk && cluster.source == Cluster::Source::answers)
+    return "STANDBY: the cluster that this one follows serves the slots.";
   switch (verdict.level) {
     case Level::fine: return "OK: any one server may fail without an outage.";
     case Level::hint: return "OK: any one server may fail without an outage, but not all that fail together.";
@@ -361,6 +363,9 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
 }
 
 std::string what(const Cluster& cluster, const Finding& finding) {
+  if (finding.cause == Cause::following)
+    return finding.level == Level::down ? "a primary that this cluster follows does not answer"
+                                        : "this cluster does not take over by itself if that one fails";
   if (finding.cause == Cause::unowned && cluster.slotless) return "there is no primary yet";
   if (finding.cause == Cause::unowned) return "slots " + slots_shown(cluster.unowned()) + " belong to nobody";
   if (finding.cause == Cause::cut_off) {
@@ -404,6 +409,8 @@ std::string what(const Cluster& cluster, const Finding& finding) {
 
 std::string remedy(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::unowned) return remedy_of_unowned(cluster);
+  if (finding.cause == Cause::following)
+    return "see what a takeover still needs: " + at(contact(cluster), "SWIM.FOLLOW");
   if (finding.cause == Cause::cut_off)
     return "ask another one: " + at(*finding.nodes.front(), "SWIM.STATUS") +
            "; if that one is well, the log of this one says what keeps it out; if it is down, start it "

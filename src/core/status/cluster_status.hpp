@@ -101,6 +101,8 @@ struct Cluster {
   std::size_t forms_with = 0;  // servers that have to meet before a cluster forms itself; 0: it does not
   bool slotless = false;       // one data set, and
   std::string set_waits;       // what that waits for before it forms
+  // Another cluster has the slots until a takeover (swim.follow).
+  enum class Source : std::uint8_t { none, answers, silent } source = Source::none;
 
   std::vector<std::string> warnings;  // about the configuration; they do not change the verdict
 

@@ -109,6 +109,14 @@ std::vector<Seen> last_seen(const Machine& m, const std::vector<Voter>& voters) 
   return all;
 }
 
+Cluster::Source source_of(const Machine& m) {
+  const auto& picture = m.outside.watch.picture();
+  if (follows_text(m).empty() || is_home(m) || (!picture && m.table.slotless)) return Cluster::Source::none;
+  const bool answers = picture && !m.outside.watch.silence(m.now) &&
+                       std::ranges::all_of(picture->shards, &OutsideShard::answers);
+  return answers ? Cluster::Source::answers : Cluster::Source::silent;
+}
+
 }  // namespace
 
 bool is_deaf(const Machine& m) { return provider_field(m, "swim_not_reached_by_udp") == m.view.self().hex(); }
@@ -181,6 +189,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
   cluster.slotless = m.table.slotless;
   const bool has_slots = cluster_has_slots(m);
   if (!has_slots) cluster.set_waits = m.set.told;
+  cluster.source = source_of(m);
   cluster.warnings = m.settings.warnings;
   const auto known = m.view.members().size();
   cluster.learning = known > 1 && m.now < m.status.settled_at;

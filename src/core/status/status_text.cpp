@@ -130,7 +130,8 @@ std::string status_text(const Cluster& cluster) {
         "\n- the cluster bus is in clear text, although tls-cluster is yes.\n  give every node the same "
         "swim.secret-file\n";
   for (const auto& warning : cluster.warnings) text += "\n- warning: " + warning + ".\n";
-  if (verdict.level == Level::risk && cluster.asked) text += "\n" + others_may_fail(cluster, verdict) + "\n";
+  if (verdict.level == Level::risk && cluster.asked && cluster.source == Cluster::Source::none)
+    text += "\n" + others_may_fail(cluster, verdict) + "\n";
   std::size_t width = 0;
   for (const auto& shard : cluster.shards) {
     for (const auto& node : shard.nodes) width = std::max(width, node.address.size());

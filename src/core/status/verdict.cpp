@@ -16,7 +16,7 @@ constexpr std::array causes = {"none",         "no-majority",    "no-replica",  
                                "all-together", "failing-over",   "no-primary",       "not-serving",
                                "silent",       "unowned",        "writes-refused",   "cut-off",
                                "no-tcp",       "no-udp",         "no-spare-replica", "replica-refuses",
-                               "stranded"};  // Cause
+                               "stranded",     "following"};  // Cause
 
 struct Votes {
   std::size_t all = 0, left = 0;  // of the shard's log
@@ -221,8 +221,10 @@ void add_unowned(const Cluster& cluster, std::vector<Finding>& findings) {
     if (!may_own_unknown_slots(cluster, shard)) continue;
     findings.push_back({Level::down, Cause::no_majority, {&shard}, failed_nodes(shard), {}});
   }
-  if (findings.size() == before && cluster.unowned().any())
-    findings.push_back({Level::down, Cause::unowned, {}, {}, {}});
+  if (findings.size() != before || cluster.unowned().none()) return;
+  const auto level = cluster.source == Cluster::Source::answers ? Level::risk : Level::down;
+  const auto cause = cluster.source == Cluster::Source::none ? Cause::unowned : Cause::following;
+  findings.push_back({level, cause, {}, {}, {}});
 }
 
 // Whether the server that was asked may be the one that is in trouble: few answer it, and it does not see every slot served.

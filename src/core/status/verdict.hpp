@@ -33,6 +33,7 @@ enum class Cause : std::uint8_t {
   no_spare_replica,  // The primary needs every replica in order to accept writes.
   replica_refuses,   // It would refuse writes after a failover.
   stranded,          // SETSLOT NODE was sent to a slot's owner only, so clients are redirected in a circle.
+  following,         // The slots are still in the cluster that this one follows.
 };
 
 const char* name_of(Cause cause);  // as JSON and other nodes are told

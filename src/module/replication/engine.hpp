@@ -14,6 +14,7 @@
 #include "module/replication/followers.hpp"
 #include "module/replication/histories.hpp"
 #include "module/replication/refusals.hpp"
+#include "module/replication/rejected_writes.hpp"
 #include "module/server_api/api.hpp"
 #include "module/server_api/log.hpp"
 
@@ -63,6 +64,7 @@ class Engine {
   void loaded_from_disk() { loaded_ = Loaded::just_now; }
   void remember_histories(const std::string& path) { histories_.open(path); }
   void know(const core::KnowHistory& known);
+  RejectedWrites rejected_writes;
   AofMarks aof_marks;
   void mark_aof();             // at each beat of the server's timer, and before the data may become another's
   bool has_databases = false;  // above 0

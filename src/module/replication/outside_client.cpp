@@ -17,6 +17,7 @@
 #include <string_view>
 #include <utility>
 
+#include "core/outside/redis_6.hpp"
 #include "core/outside/resp.hpp"
 #include "runtime/node.hpp"
 #include "runtime/thread_signals.hpp"
@@ -44,6 +45,7 @@ class Connection {
   bool refused() const { return refused_; }
   bool is_open() const { return socket_ >= 0; }
   const std::string& ip() const { return ip_; }
+  bool to_redis_6 = false;
 
   bool open(const core::ServerAddress& to, const std::optional<TlsSettings>& tls, Instant limit) {
     addrinfo hints{};
@@ -171,8 +173,31 @@ bool greet(Connection& connection, const OutsideClient::Credentials& as, Instant
     error = connection.error();
     return false;
   }
+  connection.to_redis_6 = core::is_redis_6(reply);
   error = core::reply_error(reply);
   return error.empty();
+}
+
+// Returns the replies that have arrived before the connection failed, if it did.
+std::vector<core::Reply> run_commands(Connection& connection, const core::OutsideCommands& commands,
+                                      Instant limit) {
+  std::string bytes;
+  std::vector<std::size_t> part_counts;
+  for (const auto& command : commands) {
+    const auto parts = connection.to_redis_6 ? core::for_redis_6(command) : core::OutsideCommands{command};
+    for (const auto& part : parts) bytes += core::command_bytes(part);
+    part_counts.push_back(parts.size());
+  }
+  std::vector<core::Reply> replies;
+  if (!connection.send(bytes, limit)) return replies;
+  for (const auto count : part_counts) {
+    std::vector<core::Reply> parts(count);
+    for (auto& part : parts) {
+      if (!connection.read(part, limit)) return replies;
+    }
+    replies.push_back(core::combined(std::move(parts)));
+  }
+  return replies;
 }
 
 using Connections = std::map<core::ServerAddress, std::unique_ptr<Connection>>;
@@ -182,8 +207,6 @@ core::OutsideAnswer carry(Connections& connections, const core::OutsideQuestion&
   const Instant limit = runtime::instant_now() + question.patience;
   core::OutsideAnswer answer;
   answer.number = question.number;
-  std::string bytes;
-  for (const auto& command : question.commands) bytes += core::command_bytes(command);
   if (connections.size() >= connections_max) connections.clear();
   auto& connection = connections[question.to];
   const bool kept = connection != nullptr;
@@ -198,11 +221,7 @@ core::OutsideAnswer carry(Connections& connections, const core::OutsideQuestion&
       }
       if (!answer.error.empty()) break;
     }
-    if (connection->send(bytes, limit)) {
-      core::Reply reply;
-      while (answer.replies.size() < question.commands.size() && connection->read(reply, limit))
-        answer.replies.push_back(std::move(reply));
-    }
+    answer.replies = run_commands(*connection, question.commands, limit);
     answer.ip = connection->ip();
     if (answer.replies.size() == question.commands.size()) return answer;
     const bool stale = kept && !again && answer.replies.empty() && runtime::instant_now() < limit;

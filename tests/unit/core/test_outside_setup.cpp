@@ -3,6 +3,8 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "core/outside/messages.hpp"
+#include "core/outside/redis_6.hpp"
+#include "core/outside/resp.hpp"
 #include "core/outside/setup.hpp"
 
 using namespace vswim::core;
@@ -54,8 +56,9 @@ TEST_CASE("users that are missing are made as they are, and others are not touch
   const std::vector<std::string> app = {"ACL", "SETUSER",       "app",   "#a",   "#b",  "on",
                                         "~a*", "resetchannels", "-@all", "+get", "(~b", "+set)"};
   CHECK(found.users == OutsideCommands{app});
-  REQUIRE(found.remarks.size() == 1);
-  CHECK(found.remarks.front().starts_with("user other has other"));
+  REQUIRE(found.remarks.size() == 2);
+  CHECK(found.remarks.front().starts_with("user own does not exist at there:1"));
+  CHECK(found.remarks.back().starts_with("user other has other"));
   here.settings[3] = "/etc/users.acl";
   found = compared(there, here);
   CHECK(found.users == OutsideCommands{app, {"ACL", "SAVE"}});
@@ -95,4 +98,19 @@ TEST_CASE("notes go along with a word to other Cores") {
   }
   word.notes.assign(1'000, std::string(1'000, 'x'));
   CHECK(decode_outside(encode_outside(word)));
+}
+
+TEST_CASE("Redis 6.2 gets one item for each command, and its replies are combined") {
+  CHECK(for_redis_6({"INFO", "server"}) == OutsideCommands{{"INFO", "server"}});
+  CHECK(for_redis_6({"INFO", "a", "b"}) == OutsideCommands{{"INFO", "a"}, {"INFO", "b"}});
+  CHECK(for_redis_6({"CONFIG", "SET", "a", "1", "b", "2"}) ==
+        OutsideCommands{{"CONFIG", "SET", "a", "1"}, {"CONFIG", "SET", "b", "2"}});
+  CHECK(for_redis_6({"CLUSTER", "DELSLOTSRANGE", "1", "2", "7", "7"}) ==
+        OutsideCommands{{"CLUSTER", "DELSLOTS", "1", "2", "7"}});
+  CHECK(for_redis_6({"CLUSTER", "DELSLOTSRANGE", "1", "0"}) ==
+        OutsideCommands{{"CLUSTER", "DELSLOTS", "-1"}});
+  CHECK(reply_text(combined({{Reply::Verbatim{"a\n"}}, {Reply::Verbatim{"b\n"}}})) == "a\nb\n");
+  CHECK(reply_error(combined({Reply::ok(), Reply::error("NOPERM")})) == "NOPERM");
+  const Reply setting{Reply::Map{{{Reply::bulk("name"), Reply::bulk("value")}}}};
+  CHECK(entries_of(combined({setting, Reply{Reply::Map{}}, setting})).size() == 2);
 }

@@ -1,0 +1,140 @@
+#!/usr/bin/python3
+"""The migration works for ordinary deployments that differ from the simplest one, and a follower reports the truth."""
+import json
+import shutil
+
+from harness import Cluster, check, equal, load_keys, main, wait_until
+from sources import from_native, migrate, plain_servers
+from test_follow import command_takeover, follow, followed, follows, list_of, native_cluster, restart_with_module, switch
+from test_follow import wait_ready
+
+pytestmark = from_native
+
+
+def taken_over(count, config=None):
+    servers = plain_servers(count, config)
+    for replica in servers[1:]:
+        migrate(replica)
+    wait_ready(servers[1:])
+    equal(command_takeover(servers[1]), "OK", "TAKEOVER")
+    return servers
+
+
+def test_replicas_that_announce_host_names_become_ready():
+    taken_over(3, {"replica-announce-ip": "localhost"})
+
+
+def test_a_third_follower_joins_the_first_two():
+    """Its priority would make it the preferred one."""
+    _, *replicas = plain_servers(4)
+    replicas[2].config["replica-priority"] = 1
+    for replica in replicas[:2]:
+        migrate(replica)
+    wait_until(lambda: follows(*replicas[:2]) or follows(*replicas[1::-1]), "one follower replicates the other")
+    migrate(replicas[2])
+    wait_ready(replicas)
+
+
+def test_servers_with_append_only_files_stay_in_their_shards():
+    with native_cluster(config={"appendonly": "yes"}) as cluster:
+        load_keys(cluster.addresses, 100)
+        cluster.wait_replicated()
+        cluster.wait_on_disk()
+        pairs = followed(cluster)
+        equal(command_takeover(pairs[0][1]), "OK", "TAKEOVER")
+        for primary, _ in pairs:
+            restart_with_module(primary)
+        for primary, replica in pairs:
+            wait_until(lambda p=primary, r=replica: follows(p, r), f"{primary} follows {replica}")
+
+
+def test_a_slot_that_moves_in_the_source_is_no_lost_write():
+    """A primary sends CLUSTER SETSLOT to its replicas, and a follower answers it with an error."""
+    with native_cluster() as cluster:
+        pairs = followed(cluster)
+        (source, follower), (target, _), _ = pairs
+        slot = source.nodes()[source.id()].slots()[0]
+        source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
+        source.call("CLUSTER", "SETSLOT", slot, "STABLE")
+        wait_until(lambda: "cluster|setslot" in follower.log(), "the follower has refused the command")
+        wait_ready([follower])
+        equal(command_takeover(follower), "OK", "TAKEOVER")
+
+
+def test_an_old_primary_may_return_as_a_native_replica_and_be_promoted():
+    old, new = taken_over(2)
+    old.terminate()
+    old.wait_exit()
+    old.config["replicaof"] = f"{new.host} {new.port}"
+    old.start()
+    wait_until(lambda: follows(old, new), "the old primary follows")
+
+    def stays_reachable():
+        began = int(old.fields("INFO", "server")["uptime_in_seconds"])
+        wait_until(lambda: int(old.fields("INFO", "server")["uptime_in_seconds"]) > began + 2, "it has been checked again")
+        equal(old.connect().call("PING"), "PONG", "a new client")
+
+    stays_reachable()
+    new.call("CLIENT", "PAUSE", 60_000, "WRITE")
+    old.call("REPLICAOF", "NO", "ONE")
+    stays_reachable()
+
+
+def test_a_migrated_set_forms_again_without_its_disks():
+    servers = taken_over(3)
+    migrate(servers[0])
+    servers.kill()
+    for server in servers:
+        shutil.rmtree(server.folder)
+        server.folder.mkdir()
+    servers.start()
+    wait_until(lambda: [server.ask("SET", "key", 1) for server in servers].count("OK") == 1, "one primary serves", 60)
+
+
+def test_there_is_a_way_on_if_all_servers_get_the_module_before_the_takeover():
+    old, *replicas = servers = plain_servers(3)
+    old.call("SET", "key", "value")
+    for replica in replicas:
+        migrate(replica)
+    for server in servers:
+        server.terminate()
+        server.wait_exit()
+    old.native = False
+    servers.start()
+    for server in servers:
+        wait_until(lambda s=server: follow(s)["missing"] and s.call("SWIM.CLUSTER", "NODES"), f"{server} has looked for a source")
+    switch(old, "Start the old primaries as they were", 1)
+    old.terminate()
+    old.wait_exit()
+    old.native = True
+    old.start()
+    wait_ready(replicas)
+    switch(old, "The slots are here.", 1, "--takeover")
+    equal([replica.call("GET", "key") for replica in replicas], ["value"] * 2, "the key")
+
+
+def test_the_status_of_a_follower_depends_on_its_source():
+    source, follower = plain_servers(2)
+    migrate(follower)
+    wait_ready([follower])
+    wait_until(lambda: follower.call("SWIM.STATUS")[0].startswith("STANDBY"), "the status says STANDBY")
+    source.stop()
+    wait_until(lambda: "has not answered for" in str(follow(follower)["missing"]), "the silence is reported")
+    check(follow(follower)["shards"][0]["seconds"] >= 5, "the lag includes the silence")
+    (finding,) = json.loads(follower.call("SWIM.STATUS", "JSON"))["findings"]
+    equal((finding["level"], finding["cause"]), ("down", "following"), "the finding")
+    check("ADDSLOTS" not in finding["remedy"], "nobody is told to assign the slots a second time")
+
+
+def test_a_cluster_that_refuses_config_get_is_followed_and_not_joined():
+    with Cluster(1) as source, Cluster(1) as standby:
+        source.start().create_small(source[:], [])
+        source[0].call("ACL", "SETUSER", "copy", "on", ">word", "+@all", "-config|get", "~*", "&*")
+        standby[0].config |= {"swim.follow": list_of(source), "primaryuser": "copy", "primaryauth": "word"}
+        standby.start()
+        wait_ready(standby[:])
+        equal(len(source[0].nodes()), 1, "members of the source")
+
+
+if __name__ == "__main__":
+    main()
