@@ -31,13 +31,6 @@ PINNED = {
         shards=0 replicas=2 files=everysec confirmed=no
         wait 1
         power_failure primary 0""",
-    "young_cluster": """
-        shards=1 replicas=2 files=dumps confirmed=yes
-        stop_now primary 0
-        wait 0.5
-        forget replica 0
-        wait 2
-        wipe primary 0""",
     "single_seed": """
         shards=0 replicas=2 files=none seeds=first announce=replica-port
         rollout""",

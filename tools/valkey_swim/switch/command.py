@@ -16,12 +16,13 @@ from .way_forward import advise_forward
 
 DESCRIPTION = """\
 Guides the migration of a native cluster to valkey-swim, or of a primary with Sentinels to a set, in place, and the way back. It
-examines the servers and prints the next step. Run it again after each step, also if you have stopped halfway. It changes nothing
-unless you give --takeover.
+examines the servers and Sentinels, and prints the next step with each server's configuration. Run it again after each step, also
+if you have stopped halfway. It changes nothing unless you give --takeover. SENTINEL_AUTH holds the Sentinels' password.
 
 Conditions:
+  - The old servers run Valkey, or Redis 6.2 to 7.2.
   - A cluster serves only database 0. A set serves all databases.
-  - `save` is on, so that a server leaves its data in its dump when it ends. With `appendonly yes`, all data is copied instead.
+  - A server that saves a dump when it ends continues from there. With `appendonly yes` or without `save`, all data is copied.
   - The user of the replicas (primaryuser) has +info +client +cluster +config|set +config|get. With +acl|list the other users are
     copied too, and with +pubsub|numsub a takeover waits for the last Sentinel.
   - No CLUSTER MIGRATESLOTS runs during the switch. A server with the module crashes on a dump that was saved during one.
@@ -47,7 +48,7 @@ def make_parser(program: str) -> argparse.ArgumentParser:
     add("servers", nargs="+", metavar="HOST:PORT", help="some of the servers, with or without the module")
     add("--takeover", action="store_true", help="move all slots, if everything is ready")
     add("--set", action="store_true", help="make a set of standalone servers, even if no Sentinel watches them")
-    add("--back", action="store_true", help="return to servers without the module; SENTINEL_AUTH holds the Sentinels' password")
+    add("--back", action="store_true", help="return to servers without the module")
     add("--nodes-conf", metavar="HOST:PORT", help="print the file that this server needs on the way back")
     add_access_options(parser)
     return parser

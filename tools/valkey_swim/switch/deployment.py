@@ -33,6 +33,40 @@ class NodeLine(NamedTuple):
 
 
 @dataclasses.dataclass
+class NativeFacts:
+    """What the preflight needs to know about a server without the module."""
+
+    version: str
+    is_redis: bool = False
+    needs_password: bool = False
+    settings: dict[str, str] = dataclasses.field(default_factory=dict)
+    missing_commands: list[str] = dataclasses.field(default_factory=list)  # These are renamed or disabled.
+    denied_commands: dict[str, str] = dataclasses.field(default_factory=dict)  # The values are the server's reasons.
+    is_migrating: bool = False
+    other_databases: list[str] = dataclasses.field(default_factory=list)  # These are the ones with keys, apart from db0.
+    modules: list[str] = dataclasses.field(default_factory=list)
+    shard_id: str = ""
+
+    @property
+    def release(self) -> tuple[int, ...]:
+        return tuple(map(int, self.version.split(".")[:2]))
+
+    def replicas_to_write(self) -> int:
+        return int(self.settings.get("min-replicas-to-write") or 0)
+
+
+@dataclasses.dataclass
+class Sentinel:
+    address: str  # This is the one that it announces.
+    name: str  # It watches the deployment's primary under this name.
+    problem: str = ""  # It says why the fields below are unknown.
+    needs_password: bool = False
+    listens_on: str = ""
+    primary_host: str = ""
+    other_names: list[str] = dataclasses.field(default_factory=list)
+
+
+@dataclasses.dataclass
 class Server:
     address: str
     kind: Kind = Kind.SILENT
@@ -41,12 +75,8 @@ class Server:
     replication: dict[str, str] = dataclasses.field(default_factory=dict)  # INFO replication
     nodes: list[NodeLine] = dataclasses.field(default_factory=list)
     neighbours: list[str] = dataclasses.field(default_factory=list)  # These are all addresses that the server mentions.
-    sentinels: dict[str, str] = dataclasses.field(default_factory=dict)  # It maps their addresses to their name for this primary.
-
-    # Only a server without the module has these.
-    obstacles: list[str] = dataclasses.field(default_factory=list)
-    other_databases: list[str] = dataclasses.field(default_factory=list)  # These are the ones with keys, apart from db0.
-    shard_id: str = ""
+    sentinels: list[Sentinel] = dataclasses.field(default_factory=list)  # These watch this primary.
+    native: NativeFacts | None = None  # Only a server without the module has them.
 
     # Only a server with the module has these.
     follow_setting: list[str] = dataclasses.field(default_factory=list)  # swim.follow
@@ -55,6 +85,10 @@ class Server:
     @property
     def is_primary(self) -> bool:
         return self.replication.get("role") == "master"
+
+    @property
+    def shard_id(self) -> str:
+        return self.native.shard_id if self.native else ""
 
     @property
     def has_slots(self) -> bool:
@@ -74,8 +108,9 @@ class Deployment:
     def answering(self) -> list[Server]:
         return [server for server in self.servers if server.kind is not Kind.SILENT]
 
-    def sentinels(self) -> dict[str, str]:
-        return {address: name for server in self.servers for address, name in server.sentinels.items()}
+    def sentinels(self) -> list[Sentinel]:
+        by_address = {sentinel.address: sentinel for server in self.servers for sentinel in server.sentinels}
+        return [by_address[address] for address in sorted(by_address)]
 
     def serving(self) -> list[Server]:
         """Returns the primaries that run the module and have slots."""

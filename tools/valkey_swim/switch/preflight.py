@@ -1,68 +1,87 @@
-"""Finds what would prevent the restart of a native server, or the takeover. No check changes anything."""
+"""Finds what would prevent the migration or make it harmful, and what it costs. The checks read only what the survey has found."""
 from __future__ import annotations
 
 from typing import Iterator
 
-from ..connection import Connection, pairs
-from ..errors import ErrorReply
-from .deployment import Deployment
+from .deployment import Deployment, Kind, NativeFacts, Server, list_addresses
 
-# The module runs these commands on the old primaries, as the user of the replicas.
-TAKEOVER_COMMANDS = (
-    ("INFO", "replication"),
-    ("CLIENT", "PAUSE", "1"),
-    ("CONFIG", "SET", "port", "1"),
-    ("CONFIG", "GET", "port"),
-    ("CLUSTER", "MYID"),
-    ("CLUSTER", "DELSLOTSRANGE", "1", "2"),
-)
+SLOTS = 16384
+OLDEST_REDIS, NEWEST_REDIS = (6, 2), (7, 2)
 
 
-def check_version(connection: Connection) -> Iterator[str]:
-    version = connection.fields("INFO", "server").get("valkey_version", "")
-    if not version or int(version.split(".")[0]) < 8:
-        yield "it is no Valkey 8.0 or later"
-
-
-def check_persistence(connection: Connection) -> Iterator[str]:
-    if not connection.setting("save"):
-        yield "it saves no dump when it ends (save): all of its data would be copied. CONFIG SET save '3600 1'"
-    if connection.setting("appendonly") == "yes":
-        yield "appendonly is yes: such a file does not tell how new it is, and all of the data would be copied"
-
-
-def check_slot_migrations(connection: Connection) -> Iterator[str]:
-    try:
-        jobs = connection.ask("CLUSTER", "GETSLOTMIGRATIONS")
-    except ErrorReply:  # The server is older than 9.0, or is not in cluster mode.
-        return
-    if any(pairs(job)["state"] not in ("success", "failed", "cancelled") for job in jobs):
+def server_obstacles(server: Server, facts: NativeFacts, as_set: bool) -> Iterator[str]:
+    if facts.is_redis and facts.release > NEWEST_REDIS:
+        yield (f"it runs Redis {facts.version}. Valkey cannot load the dumps of Redis 7.4 and later, and does not know all of "
+               "their commands, so it cannot be a replica of this server. The data has to be copied key by key")
+    if facts.release < OLDEST_REDIS:
+        yield f"it runs Redis {facts.version}, which cannot pause only its writes: upgrade it to Redis 6.2 first"
+    if facts.missing_commands:
+        yield (f"the takeover needs {', '.join(facts.missing_commands)} under the usual name: restart it without that "
+               "rename-command line, and restrict the command with ACL rules instead")
+    for command, reason in facts.denied_commands.items():
+        yield f"the takeover needs {command}: {reason}"
+    if facts.is_migrating:
         yield "it is migrating slots: wait for that, or cancel it with CLUSTER CANCELSLOTMIGRATIONS at the source"
+    if open_slots := [slot for node in server.nodes if "myself" in node.flags for slot in node.slots if slot.startswith("[")]:
+        yield f"it has open slots ({' '.join(open_slots[:3])}): close them with valkey-cli --cluster fix {server.address}"
+    if facts.other_databases and not as_set:
+        yield f"it has keys in {', '.join(facts.other_databases)}, which only a set serves (--set)"
+    if server.is_primary and facts.replicas_to_write() > 1:
+        yield ("min-replicas-to-write would stop all writes, because only one replica stays connected to an old primary. Run "
+               "CONFIG SET min-replicas-to-write 1 on it; the servers with the module can keep the higher value")
 
 
-def check_permissions(connection: Connection) -> Iterator[str]:
-    user = connection.setting("primaryuser") or "default"
-    for command in TAKEOVER_COMMANDS:
-        try:
-            reply = connection.ask("ACL", "DRYRUN", user, *command)
-        except ErrorReply:  # The operator's own user may not be allowed to ask.
-            continue
-        if reply != "OK":
-            yield f"the takeover needs {' '.join(command[:2])}: {reply}"
+def server_notes(server: Server, facts: NativeFacts) -> Iterator[str]:
+    if facts.release < (8, 0):
+        yield (f"{'Redis' if facts.is_redis else 'Valkey'} {facts.version} is replaced with Valkey 8.0 or later at the restart. "
+               "Keep a copy of the dump: an older server may not load what Valkey saves, so the way back leads to Valkey")
+    if facts.settings.get("appendonly") == "yes":
+        yield ("an append-only file does not record its replication offset, so each restart copies all data from the primary. "
+               "Restart one server at a time")
+    elif facts.settings.get("save") == "":
+        yield ("no dump is saved, so each restart copies all data from the primary. A new primary that crashes before it has a "
+               "replica loses all data. CONFIG SET save '3600 1' avoids both")
+    if facts.modules:
+        yield f"keep the loadmodule lines for {', '.join(facts.modules)}: a follower without them cannot apply their writes"
+    if not server.is_primary and server.replication.get("master_link_status") != "up":
+        yield "this replica has no link to its primary, so its restart may copy all data"
+    if not server.is_primary and facts.settings.get("replica-priority") == "0":
+        yield "replica-priority 0 does not keep a server from becoming the primary in the takeover"
+    if server.is_primary and server.replication.get("connected_slaves") == "0":
+        yield "this primary has no replica: start a new server with the module for it before the takeover"
+    if server.is_primary and facts.replicas_to_write() == 1:
+        yield "min-replicas-to-write stops writes while no replica is connected, which includes the time after the takeover"
 
 
-SERVER_CHECKS = (check_version, check_persistence, check_slot_migrations, check_permissions)
+def unassigned_slots(server: Server) -> int:
+    ranges = [slots.split("-") for node in server.nodes for slots in node.slots if not slots.startswith("[")]
+    return SLOTS - sum(int(bounds[-1]) - int(bounds[0]) + 1 for bounds in ranges)
 
 
-def server_obstacles(connection: Connection) -> list[str]:
-    """Runs the checks that concern one server without the module."""
-    return [obstacle for check in SERVER_CHECKS for obstacle in check(connection)]
+def obstacles(deployment: Deployment, as_set: bool) -> list[str]:
+    found = [f"{server.address}: {obstacle}" for server in deployment.servers if server.native
+             for obstacle in server_obstacles(server, server.native, as_set)]
+    for sentinel in deployment.sentinels():
+        if sentinel.other_names:
+            found.append(f"{sentinel.address}: this Sentinel also watches {', '.join(sentinel.other_names)}, and the migration "
+                         "stops it. Give those other Sentinels, point their clients there, and run SENTINEL REMOVE for them here")
+    clustered = [server for server in deployment.of_kind(Kind.NATIVE_PRIMARY) if server.nodes]
+    if clustered and not deployment.serving() and (count := unassigned_slots(clustered[0])):
+        found.append(f"{count} slots have no owner: assign them with valkey-cli --cluster fix {clustered[0].address}")
+    if as_set and len([server for server in clustered if server.has_slots]) > 1:
+        found.append("a set has one shard, and this cluster has more: leave out --set")
+    return found
 
 
-def deployment_obstacles(deployment: Deployment, as_set: bool) -> list[str]:
-    """Returns the obstacles of all servers, and those that depend on what the deployment is to become."""
-    obstacles = [f"{server.address}: {obstacle}" for server in deployment.servers for obstacle in server.obstacles]
-    if not as_set:
-        obstacles += [f"{server.address}: it has keys in {', '.join(server.other_databases)}, which only a set serves (--set)"
-                      for server in deployment.servers if server.other_databases]
-    return obstacles
+def notes(deployment: Deployment) -> list[str]:
+    """A note that applies to several servers is given once."""
+    servers_by_note: dict[str, list[Server]] = {}
+    for server in deployment.servers:
+        for note in server_notes(server, server.native) if server.native else ():
+            servers_by_note.setdefault(note, []).append(server)
+    found = [f"{list_addresses(servers)}: {note}" for note, servers in servers_by_note.items()]
+    found += [f"{sentinel.address}: this Sentinel was not checked ({sentinel.problem}). Make sure that it watches no other "
+              "primary, or give its password in SENTINEL_AUTH" for sentinel in deployment.sentinels() if sentinel.problem]
+    if silent := deployment.of_kind(Kind.SILENT):
+        found.append(f"{list_addresses(silent)}: not checked. A server that is down must not come back without the module")
+    return found

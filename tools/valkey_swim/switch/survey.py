@@ -3,13 +3,15 @@ from __future__ import annotations
 
 import collections
 import contextlib
+import dataclasses
 import json
+import os
 import time
 
 from ..connection import Access, Connection
-from ..errors import Failure
-from .deployment import Deployment, Kind, NodeLine, Server
-from .preflight import server_obstacles
+from ..errors import ErrorReply, Failure
+from .deployment import Deployment, Kind, NodeLine, Sentinel, Server
+from .native import examine_sentinel, native_facts
 
 CONNECT_TIMEOUT_S = 5
 REPLY_TIMEOUT_S = 25  # A server replies to a takeover only when it is over.
@@ -19,6 +21,19 @@ HELLO_WAIT_S = 3  # Sentinels announce themselves every two seconds.
 
 def connect(address: str, access: Access) -> Connection:
     return Connection(address, access, CONNECT_TIMEOUT_S, REPLY_TIMEOUT_S)
+
+
+def sentinel_access(access: Access) -> Access:
+    return dataclasses.replace(access, user=None, password=os.environ.get("SENTINEL_AUTH") or None)
+
+
+def needs_password(address: str, access: Access) -> bool:
+    with connect(address, Access(tls=access.tls)) as connection:
+        try:
+            connection.ask("PING")
+        except ErrorReply as error:
+            return str(error).startswith("NOAUTH")
+    return False
 
 
 def survey(addresses: list[str], access: Access) -> Deployment:
@@ -32,14 +47,14 @@ def survey(addresses: list[str], access: Access) -> Deployment:
         server = found[address] = Server(address)
         try:
             with connect(address, access) as connection:
-                examine(server, connection)
+                examine(server, connection, access)
         except (Failure, ValueError) as problem:
-            server.problem = str(problem)
+            server.problem, server.native = str(problem), None
         waiting += server.neighbours
     return Deployment(sorted(found.values(), key=lambda server: server.address))
 
 
-def examine(server: Server, connection: Connection) -> None:
+def examine(server: Server, connection: Connection, access: Access) -> None:
     """Fills in the server's fields. The kind is set last, so a server that fails halfway counts as silent."""
     server.replication = connection.fields("INFO", "replication")
     server.standalone = connection.fields("INFO", "cluster").get("cluster_enabled") != "1"
@@ -47,28 +62,34 @@ def examine(server: Server, connection: Connection) -> None:
         raise Failure("this is a Sentinel: name a server that it watches")
     has_module = bool(connection.fields("INFO", "swim"))
     cluster_command = "SWIM.CLUSTER" if server.standalone else "CLUSTER"
-    kind = examine_with_module(server, connection, cluster_command) if has_module else examine_native(server, connection)
-    server.follow_setting = connection.setting("swim.follow").replace(",", " ").split()
-    if has_module or not server.standalone:
+    if has_module:
+        kind = examine_with_module(server, connection, cluster_command)
+    else:
+        kind = Kind.NATIVE_PRIMARY if server.is_primary else Kind.NATIVE_REPLICA
+        server.native = native_facts(connection, needs_password(server.address, access))
+    if not server.native or not (server.standalone or "CLUSTER" in server.native.missing_commands):
         server.nodes = parse_nodes(connection.ask(cluster_command, "NODES"))
     neighbours = server.follow_setting + [node.address for node in server.nodes]
     if server.standalone and kind is not Kind.ARBITER and (server.is_primary or not has_module):
         neighbours += replication_neighbours(server.replication)
         if server.is_primary:
-            server.sentinels = listen_for_sentinels(connection)
+            server.sentinels = [visit(Sentinel(*found), access) for found in listen_for_sentinels(connection).items()]
     server.neighbours = [address for address in neighbours if not address.startswith(":") and not address.endswith(":0")]
     server.kind = kind
 
 
-def examine_native(server: Server, connection: Connection) -> Kind:
-    server.obstacles = server_obstacles(connection)
-    server.other_databases = [name for name in connection.fields("INFO", "keyspace") if name != "db0"]
-    if not server.standalone:
-        server.shard_id = connection.ask("CLUSTER", "MYSHARDID")
-    return Kind.NATIVE_PRIMARY if server.is_primary else Kind.NATIVE_REPLICA
+def visit(sentinel: Sentinel, access: Access) -> Sentinel:
+    try:
+        sentinel.needs_password = needs_password(sentinel.address, access)
+        with connect(sentinel.address, sentinel_access(access) if sentinel.needs_password else Access(tls=access.tls)) as link:
+            examine_sentinel(sentinel, link)
+    except Failure as problem:
+        sentinel.problem = str(problem)
+    return sentinel
 
 
 def examine_with_module(server: Server, connection: Connection, cluster_command: str) -> Kind:
+    server.follow_setting = connection.setting("swim.follow").replace(",", " ").split()
     if connection.setting("swim.arbiter") == "yes":
         return Kind.ARBITER
     if connection.fields(cluster_command, "INFO").get("swim_follows"):

@@ -2,15 +2,13 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
-import os
 import time
 from typing import Any, Callable, NoReturn
 
 from ..connection import Access, Connection
 from ..errors import ErrorReply, Failure
 from .deployment import Deployment, Kind, Server
-from .survey import connect
+from .survey import connect, sentinel_access
 from .way_back import step_before_handing_back
 
 PAUSE_MS = 600_000
@@ -33,11 +31,10 @@ def hand_back(deployment: Deployment, access: Access, program: str) -> str:
         raise Failure(f"nothing has changed: first {step}")
     if not deployment.serving():
         raise Failure("no server with the module has slots")
-    sentinel_access = dataclasses.replace(access, user=None, password=os.environ.get("SENTINEL_AUTH") or None)
     with contextlib.ExitStack() as stack:
         connections = {server.address: stack.enter_context(connect(server.address, access)) for server in deployment.answering()}
-        sentinels = [(stack.enter_context(connect(address, sentinel_access)), name)
-                     for address, name in deployment.sentinels().items()]
+        sentinels = [(stack.enter_context(connect(sentinel.address, sentinel_access(access))), sentinel.name)
+                     for sentinel in deployment.sentinels()]
         HandBack(deployment, connections, sentinels).run()
     return "The slots are back."
 

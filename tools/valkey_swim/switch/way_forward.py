@@ -2,24 +2,27 @@
 from __future__ import annotations
 
 from .advice import Advice, Outcome, next_step
+from .configuration import arbiter_configuration, configuration
 from .deployment import Deployment, Kind, NodeLine, Server, list_addresses
-from .preflight import deployment_obstacles
+from .preflight import notes, obstacles
 
 
 def advise_forward(deployment: Deployment, set_requested: bool, program: str) -> Advice:
     sentinels = deployment.sentinels()
     with_module = deployment.of_kind(Kind.FOLLOWER, Kind.MEMBER, Kind.ARBITER)
     as_set = with_module[0].standalone if with_module else set_requested or bool(sentinels)
-    if obstacles := deployment_obstacles(deployment, as_set):
-        return Advice(Outcome.OBSTACLE, "This stands in the way:\n  " + "\n  ".join(obstacles))
-    configuration = configuration_lines(deployment, as_set)
+    if found := obstacles(deployment, as_set):
+        return Advice(Outcome.OBSTACLE, "This stands in the way:\n  " + "\n  ".join(found))
+    preparation = configuration(deployment, as_set) + "".join(f"\nnote: {note}" for note in notes(deployment))
     if replicas := deployment.of_kind(Kind.NATIVE_REPLICA):
-        return restart_replica(replicas, bool(sentinels), configuration)
-    if followers := deployment.of_kind(Kind.FOLLOWER):
-        return stop_sentinels(sorted(sentinels), configuration) if sentinels else take_over_or_wait(followers, program)
-    members = deployment.of_kind(Kind.MEMBER)
-    if not members:
-        return next_step(f"start a server with the module and these lines for each shard:\n{configuration}")
+        return restart_replica(replicas, bool(sentinels), preparation)
+    if deployment.of_kind(Kind.FOLLOWER):
+        return stop_sentinels(deployment) if sentinels else take_over_or_wait(deployment, program)
+    if not (members := deployment.of_kind(Kind.MEMBER)):
+        return next_step(f"start a server with the module for each shard.\n{preparation}")
+    if not deployment.serving() and not any(node.slots for node in members[0].nodes):
+        return Advice(Outcome.OBSTACLE, f"No server with the module has slots or follows a primary: {list_addresses(members)}. "
+                                        "Check swim.follow in the configuration, and what SWIM.STATUS says.")
     if old := deployment.of_kind(Kind.SILENT, Kind.NATIVE_PRIMARY):
         return next_step(f"restart the old primaries with the module: {list_addresses(old)}")
     if advice := move_spare_replica(members[0].nodes):
@@ -27,44 +30,32 @@ def advise_forward(deployment: Deployment, set_requested: bool, program: str) ->
     return Advice(Outcome.DONE, "Done: every server runs the module, and the cluster serves every slot.")
 
 
-def configuration_lines(deployment: Deployment, as_set: bool) -> str:
-    """Once a server has swim.follow, all others are given the same list."""
-    settings = [server.follow_setting for server in deployment.servers if server.follow_setting]
-    addresses = settings[0] if settings else [server.address for server in deployment.servers]
-    lines = [
-        "loadmodule /usr/lib/valkey/modules/libvalkey_swim.so",
-        "swim.slots no" if as_set else "cluster-enabled no",
-        f"swim.follow \"{','.join(addresses)}\"",
-    ]
-    if sentinels := deployment.sentinels():
-        address, name = min(sentinels.items())
-        lines += [f"swim.sentinel-port {address.rpartition(':')[2]}", f"swim.sentinel-name {name}"]
-    return "\n".join(f"    {line}" for line in lines)
-
-
-def restart_replica(replicas: list[Server], has_sentinels: bool, configuration: str) -> Advice:
+def restart_replica(replicas: list[Server], has_sentinels: bool, preparation: str) -> Advice:
     lines = [f"restart a replica with the module: {replicas[0].address}"]
     if has_sentinels:
         lines.append("Stop the Sentinel on its machine first: the server takes that port.")
     if not replicas[0].standalone:
         lines.append("Before the first one, at every server: CONFIG SET cluster-node-timeout 86400000")
         lines.append("(else clients forget the restarted replicas)")
-    lines.append(f"Its configuration needs these lines, as all others will:\n{configuration}")
-    lines.append(f"Replicas that are left: {list_addresses(replicas)}")
-    return next_step("\n".join(lines))
+    return next_step("\n".join([*lines, preparation, f"Replicas that are left: {list_addresses(replicas)}"]))
 
 
-def stop_sentinels(addresses: list[str], configuration: str) -> Advice:
+def stop_sentinels(deployment: Deployment) -> Advice:
     return next_step(
-        f"stop the Sentinels that are left, one by one: {', '.join(addresses)}\n"
-        f"Where one has no server beside it, start an arbiter in its place:\n{configuration}\n    swim.arbiter yes"
+        f"stop the Sentinels that are left, one by one: {', '.join(sentinel.address for sentinel in deployment.sentinels())}\n"
+        f"Where one has no server beside it, start an arbiter in its place:\n{arbiter_configuration(deployment)}"
     )
 
 
-def take_over_or_wait(followers: list[Server], program: str) -> Advice:
+def take_over_or_wait(deployment: Deployment, program: str) -> Advice:
+    followers = deployment.of_kind(Kind.FOLLOWER)
     if all(server.follow_report["state"] == "ready" for server in followers):
         notes = "".join(f"\nnote: {note}" for note in followers[0].follow_report["notes"])
         return next_step(f"bring the slots over. {program} --takeover {followers[0].address}{notes}")
+    has_source = any(server.follow_report["shards"] for server in followers)
+    if not has_source and not deployment.of_kind(Kind.NATIVE_PRIMARY, Kind.MEMBER):
+        return next_step("no old primary runs, so there is nothing to take over from. Start the old primaries as they were, "
+                         "without the module and with their data files. They get the module only after the takeover.")
     missing = dict.fromkeys(text for server in followers for text in server.follow_report["missing"])
     return next_step("wait until all is ready. Missing:\n  " + "\n  ".join(missing))
 
