@@ -1,4 +1,4 @@
-"""Finds what would prevent the migration or make it harmful, and what it costs. The checks read only what the survey has found."""
+"""Finds what would prevent the migration or make it harmful, and what it costs. It reads only what the survey has found."""
 from __future__ import annotations
 
 from typing import Iterator
