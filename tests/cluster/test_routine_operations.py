@@ -533,6 +533,28 @@ def test_a_takeover_keeps_cluster_enable(restarted):
         check("CROSSSLOT" in str(survivor.ask("MSET", "a", 1, "b", 2)), "it is still a cluster")
 
 
+def test_a_wiped_seed_learns_of_a_set_that_has_no_majority():
+    """Otherwise its status advises beginning a second set."""
+    data = DataSet(2, 0, config=DUMPS)
+    seed, other = data.all
+    for server in data.all:
+        server.config["swim.seeds"] = f"{seed.host}:{seed.port}"
+    seed.config["replica-priority"] = 1
+    write(data.start(), "SET", "key", "value")
+    equal(data.primary(), seed, "the primary")
+    data.wait_replicated()
+    other.call("SAVE")
+    other.stop()
+    seed.lose()
+    shutil.rmtree(seed.folder)
+    seed.folder.mkdir()
+    other.lose()
+    for server in data.all:
+        server.start()
+    follow(wait_verdict(seed, "down", "no-majority")["findings"][0], other)
+    still_serves(other)
+
+
 def test_the_remedies_bring_back_slots_that_only_the_shard_log_has():
     """The servers fail within seconds of getting their slots, before they have saved what gossip says of them."""
     survivor, *lost = cluster = Cluster(3, config=DUMPS).start()

@@ -24,8 +24,11 @@ void look_for_others(Machine& m) {
 }
 
 // A server that has lost its disk finds nobody if it is its own only seed, and would form another cluster with the next such one.
+// If that loss has cost the majority, nobody acts for the cluster, and the remaining servers invite it.
 void invite_seeds(Machine& m) {
-  if (acts_for_cluster(m) && !m.formation.gone_since.empty() && !in_flight(m, m.formation.look))
+  const bool invites = m.leased() ? acts_for_cluster(m) && !m.formation.gone_since.empty()
+                                  : servers_here(m).size() < m.view.members().size();
+  if (invites && !in_flight(m, m.formation.look))
     m.formation.look = order(m, contract::JoinCluster{{}, {}, false}, {});
 }
 
