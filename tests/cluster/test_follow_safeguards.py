@@ -5,8 +5,8 @@ import shutil
 import pytest
 
 from harness import Cluster, check, equal, main, wait_until
-from sources import PLAIN
-from test_follow import command_takeover, follow, follows, list_of, native_cluster, restart_with_module, wait_ready
+from sources import PLAIN, migrate, plain_servers
+from test_follow import command_takeover, follow, follows, list_of, native_cluster, restart_with_module, switch, wait_ready
 
 pytestmark = pytest.mark.module_only("from plain servers to the module")
 
@@ -67,6 +67,23 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_empty(choice):
         equal(follower.call("SWIM.FOLLOW", "RESYNC"), "OK", "RESYNC")
         wait_ready([follower])
         equal(follower.call("DBSIZE"), 1, "the keys of the follower")
+
+
+def test_a_follower_that_holds_back_does_not_join_one_that_copied_the_empty_source():
+    source, holder, other = plain_servers(3, {"save": '""'})
+    fill(source, "old")
+    holder.config["replica-priority"], other.config["replica-priority"] = 100, 1
+    migrate(holder)
+    wait_until(lambda: holder.call("DBSIZE") == 100, "the follower has all keys")
+    source.kill()
+    source.start()
+    wait_for_log(holder, "has restarted with")
+    switch(holder, "has restarted with", 2)
+    migrate(other)
+    wait_until(lambda: "has restarted with" in str(follow(other)["missing"]), "the two followers have met")
+    began = int(holder.fields("INFO", "server")["uptime_in_seconds"])
+    wait_until(lambda: int(holder.fields("INFO", "server")["uptime_in_seconds"]) > began + 3, "it has looked for its place")
+    equal(holder.call("DBSIZE"), 100, "the keys of the follower")
 
 
 def test_a_follower_reconnects_to_a_source_that_restarts_with_its_data():

@@ -121,7 +121,8 @@ void find_place(Machine& m) {
   if (!m.only_member()) return;
   if (auto others = strangers(m); !others.empty() && (m.alone() || !m.outside.over))
     return look_at(m, std::move(others));
-  if (m.settings.arbiter) return;
+  // Another follower may have copied the source that this one refuses.
+  if (m.settings.arbiter || (!cluster_has_slots(m) && !why_source_is_refused(m).empty())) return;
   const auto place = better_place(m);
   if (!place || *place == m.view.own_shard() || !may_move(m) || keeps_newer_copy(m, *place)) return;
   m.note(NoteLevel::notice, "this server has the data of " + m.name_of(*place) + ": becoming its replica");

@@ -45,11 +45,16 @@ std::string why_source_is_refused(const Machine& m) {
   const auto* source = shard_outside(m);
   if (source == nullptr || m.engine.report.link_up || m.outside.resync || !has_lost_its_data(m, *source))
     return "";
-  return source->primary.text() + " has restarted with " + std::to_string(source->keys) +
-         " keys, and its follower keeps the " + std::to_string(m.engine.report.keys) +
+  const auto theirs = std::to_string(source->keys), own = std::to_string(m.engine.report.keys);
+  // An append-only file has no replication history that could be compared.
+  if (m.engine.report.loaded_append_only && m.copy.is_as_loaded())
+    return source->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +
+           " of its append-only file. If that primary has the current data, run SWIM.FOLLOW RESYNC at the "
+           "follower. Only if it has lost its data, stop it and run SWIM.FOLLOW TAKEOVER FORCE";
+  return source->primary.text() + " has restarted with " + theirs + " keys, and its follower keeps the " +
+         own +
          " that it has. To keep them, stop that server and run SWIM.FOLLOW TAKEOVER FORCE; to discard them, "
-         "run "
-         "SWIM.FOLLOW RESYNC at the follower";
+         "run SWIM.FOLLOW RESYNC at the follower";
 }
 
 // The server would reconnect by itself and accept any full sync, so it is detached until the source has been examined again.
