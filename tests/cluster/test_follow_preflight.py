@@ -26,6 +26,8 @@ def wait_watched(primary):
 @pytest.mark.parametrize("config, words, code", [
     ({"min-replicas-to-write": 2}, "min-replicas-to-write would stop all writes", 2),
     ({"rename-command": "CONFIG secret"}, "the takeover needs CONFIG under the usual name", 2),
+    ({"rename-command": 'RESTORE ""'}, "does not start while RESTORE is disabled", 2),
+    ({"rename-command": "RESTORE secret"}, "Next: restart a replica", 1),
     ({"appendonly": "yes"}, "each restart copies all data", 1),
     ({"save": '""'}, "no dump is saved", 1),
     ({"replica-priority": 0}, "replica-priority 0 does not keep", 1),
@@ -35,7 +37,34 @@ def test_a_setting_is_named(config, words, code):
 
 
 def test_a_primary_without_a_replica_is_named():
-    switch(plain_servers(1)[0], "this primary has no replica", 1, "--set")
+    switch(plain_servers(1)[0], "give each of these primaries a replica", 1, "--set")
+
+
+def test_the_only_copy_is_not_restarted():
+    primary, replica = plain_servers(2)
+    primary.kill()
+    switch(replica, "may have the only copy", 2, "--set")
+
+
+def test_a_server_that_is_found_under_two_names_counts_once():
+    primary, _ = plain_servers(2, {"replica-announce-ip": "localhost"})
+    told = switch(primary, "Next: restart a replica", 1, "--set", f"localhost:{primary.port}")
+    check(told.count("native primary") == 1, told)
+
+
+def test_the_rights_of_the_replicas_user_are_checked_on_the_primary():
+    primary, replica = plain_servers(2)
+    primary.call("ACL", "SETUSER", "copy", "on", "nopass", "+@all", "-client|kill")
+    replica.call("CONFIG", "SET", "masteruser", "copy")
+    switch(primary, "the takeover needs CLIENT KILL", 2, "--set")
+    primary.call("ACL", "SETUSER", "copy", "+client|kill")
+    switch(primary, "primaryuser copy", 1, "--set")
+
+
+def test_sentinels_are_not_overlooked_for_lack_of_rights():
+    primary, _ = plain_servers(2)
+    primary.call("ACL", "SETUSER", "operator", "on", ">word", "+@all", "~*", "resetchannels")
+    switch(primary, "NOPERM", 3, "--user", "operator", "-a", "word")
 
 
 def test_a_sentinel_that_watches_another_primary_is_not_stopped():

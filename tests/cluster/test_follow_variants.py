@@ -103,7 +103,7 @@ def test_there_is_a_way_on_if_all_servers_get_the_module_before_the_takeover():
     servers.start()
     for server in servers:
         wait_until(lambda s=server: follow(s)["missing"] and s.call("SWIM.CLUSTER", "NODES"), f"{server} has looked for a source")
-    switch(old, "Start the old primaries as they were", 1)
+    switch(old, "start the old primaries as they were", 1)
     old.terminate()
     old.wait_exit()
     old.native = True

@@ -7,7 +7,8 @@ import sys
 from ..connection import Access
 from ..errors import Failure
 from ..options import access_of, add_access_options
-from .advice import Outcome
+from .advice import Advice, Outcome, next_step
+from .deployment import Deployment, Kind, list_addresses
 from .nodes_conf import nodes_conf
 from .survey import survey
 from .takeover import hand_back, take_over
@@ -54,6 +55,12 @@ def make_parser(program: str) -> argparse.ArgumentParser:
     return parser
 
 
+def advise(deployment: Deployment, options: argparse.Namespace, program: str) -> Advice:
+    if refusing := deployment.of_kind(Kind.REFUSING):
+        return next_step(f"wait until these can be examined, or remove the cause that is shown above: {list_addresses(refusing)}")
+    return advise_back(deployment, program) if options.back else advise_forward(deployment, options.set, program)
+
+
 def guide(options: argparse.Namespace, access: Access, program: str) -> Outcome:
     deployment = survey(options.servers, access)
     if not deployment.answering():
@@ -67,7 +74,7 @@ def guide(options: argparse.Namespace, access: Access, program: str) -> Outcome:
         deployment = survey([server.address for server in deployment.answering()], access)
     for server in deployment.servers:
         print(f"{server.address:24} {server.kind.value}{': ' + server.problem if server.problem else ''}")
-    advice = advise_back(deployment, program) if options.back else advise_forward(deployment, options.set, program)
+    advice = advise(deployment, options, program)
     print(advice.text)
     return advice.outcome
 

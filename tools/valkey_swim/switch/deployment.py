@@ -10,6 +10,7 @@ class Kind(enum.Enum):
     """The values are shown to the operator."""
 
     SILENT = "silent"
+    REFUSING = "not examined"  # It runs, but replies with an error such as LOADING or NOAUTH.
     NATIVE_PRIMARY = "native primary"
     NATIVE_REPLICA = "native replica"
     FOLLOWER = "follower"  # It runs the module, and replicates a primary of the old deployment.
@@ -41,6 +42,7 @@ class NativeFacts:
     needs_password: bool = False
     settings: dict[str, str] = dataclasses.field(default_factory=dict)
     missing_commands: list[str] = dataclasses.field(default_factory=list)  # These are renamed or disabled.
+    disabled_commands: list[str] = dataclasses.field(default_factory=list)  # The module does not start without them.
     denied_commands: dict[str, str] = dataclasses.field(default_factory=dict)  # The values are the server's reasons.
     is_migrating: bool = False
     other_databases: list[str] = dataclasses.field(default_factory=list)  # These are the ones with keys, apart from db0.
@@ -61,7 +63,8 @@ class Sentinel:
     name: str  # It watches the deployment's primary under this name.
     problem: str = ""  # It says why the fields below are unknown.
     needs_password: bool = False
-    listens_on: str = ""
+    listens_on: str = ""  # It is empty unless the Sentinel announces another port.
+    users: list[str] = dataclasses.field(default_factory=list)  # These are its ACL users, apart from the default one.
     primary_host: str = ""
     other_names: list[str] = dataclasses.field(default_factory=list)
 
@@ -70,7 +73,8 @@ class Sentinel:
 class Server:
     address: str
     kind: Kind = Kind.SILENT
-    problem: str = ""  # It says why the server counts as silent.
+    problem: str = ""  # It says why the server could not be examined.
+    run_id: str = ""
     standalone: bool = False  # Its clients do not use the cluster protocol.
     replication: dict[str, str] = dataclasses.field(default_factory=dict)  # INFO replication
     nodes: list[NodeLine] = dataclasses.field(default_factory=list)
@@ -80,6 +84,8 @@ class Server:
 
     # Only a server with the module has these.
     follow_setting: list[str] = dataclasses.field(default_factory=list)  # swim.follow
+    sentinel_port: str = "0"
+    sentinel_name: str = ""
     follow_report: dict[str, Any] = dataclasses.field(default_factory=dict)  # SWIM.FOLLOW JSON
 
     @property
@@ -106,11 +112,15 @@ class Deployment:
         return [server for server in self.servers if server.kind in kinds]
 
     def answering(self) -> list[Server]:
-        return [server for server in self.servers if server.kind is not Kind.SILENT]
+        return [server for server in self.servers if server.kind not in (Kind.SILENT, Kind.REFUSING)]
 
     def sentinels(self) -> list[Sentinel]:
         by_address = {sentinel.address: sentinel for server in self.servers for sentinel in server.sentinels}
         return [by_address[address] for address in sorted(by_address)]
+
+    def replication_user(self) -> str:
+        """A primary often lacks this setting. It is empty for the default user."""
+        return max((server.native.settings.get("masteruser", "") for server in self.servers if server.native), default="")
 
     def serving(self) -> list[Server]:
         """Returns the primaries that run the module and have slots."""

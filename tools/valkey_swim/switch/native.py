@@ -12,15 +12,20 @@ from .deployment import NativeFacts, Sentinel
 TAKEOVER_COMMANDS = (
     ("INFO", "replication"),
     ("CLIENT", "PAUSE", "1"),
+    ("CLIENT", "UNPAUSE"),
+    ("CLIENT", "KILL", "TYPE", "normal"),
     ("CONFIG", "SET", "port", "1"),
     ("CONFIG", "GET", "port"),
-    ("CLUSTER", "MYID"),
+    *(("CLUSTER", name) for name in ("INFO", "MYID", "NODES", "SLOTS")),
     ("CLUSTER", "DELSLOTSRANGE", "1", "2"),
 )
 NEEDED_COMMANDS = ("CLIENT", "CLUSTER", "CONFIG", "HELLO")
-# Every supported server knows these names.
-SETTINGS = ("appendonly", "save", "masterauth", "masteruser", "min-replicas-to-write", "protected-mode", "replica-announce-ip",
-            "replica-priority")
+# The module needs one command of each group on its own server, under any name.
+OWN_COMMANDS = (("replicaof", "slaveof"), ("unlink", "del"), ("dump",), ("restore",))
+NEEDED_WITH = {"evalsha": "script", "fcall": "function"}
+# Redis 6.2 has no other names for these.
+SETTINGS = ("appendonly", "bind", "save", "masterauth", "masteruser", "min-replicas-to-write", "port", "protected-mode",
+            "replica-announce-ip", "replica-priority", "tls-port", "tls-replication")
 
 
 def optional(connection: Connection, *words: str) -> Any:
@@ -30,6 +35,18 @@ def optional(connection: Connection, *words: str) -> Any:
     return None
 
 
+def disabled_commands(connection: Connection) -> list[str]:
+    """The list of commands has a renamed one under its original name."""
+    names = optional(connection, "COMMAND", "LIST") or [command[0] for command in optional(connection, "COMMAND") or []]
+    groups = [*OWN_COMMANDS, *((needed,) for command, needed in NEEDED_WITH.items() if command in names)]
+    return [group[0].upper() for group in groups if names and not set(group) & set(names)]
+
+
+def denied_commands(connection: Connection, user: str) -> dict[str, str]:
+    verdicts = {" ".join(command[:2]): optional(connection, "ACL", "DRYRUN", user, *command) for command in TAKEOVER_COMMANDS}
+    return {command: verdict for command, verdict in verdicts.items() if verdict not in ("OK", None)}
+
+
 def native_facts(connection: Connection, needs_password: bool) -> NativeFacts:
     info = connection.fields("INFO", "server")
     facts = NativeFacts(info.get("valkey_version") or info["redis_version"], "valkey_version" not in info, needs_password)
@@ -37,9 +54,7 @@ def native_facts(connection: Connection, needs_password: bool) -> NativeFacts:
     facts.missing_commands = [name for name, description in zip(NEEDED_COMMANDS, described) if description is None]
     if "CONFIG" not in facts.missing_commands:
         facts.settings = {name: connection.setting(name) for name in SETTINGS}
-    user = facts.settings.get("masteruser") or "default"
-    verdicts = {" ".join(command[:2]): optional(connection, "ACL", "DRYRUN", user, *command) for command in TAKEOVER_COMMANDS}
-    facts.denied_commands = {command: verdict for command, verdict in verdicts.items() if verdict not in ("OK", None)}
+    facts.disabled_commands = disabled_commands(connection)
     states = {pairs(job)["state"] for job in optional(connection, "CLUSTER", "GETSLOTMIGRATIONS") or []}
     facts.is_migrating = bool(states - {"success", "failed", "cancelled"})
     facts.other_databases = [name for name in connection.fields("INFO", "keyspace") if name != "db0"]
@@ -53,4 +68,6 @@ def examine_sentinel(sentinel: Sentinel, connection: Connection) -> None:
     primaries = {primary["name"]: primary for primary in map(pairs, connection.ask("SENTINEL", "MASTERS"))}
     sentinel.other_names = sorted(set(primaries) - {sentinel.name})
     sentinel.primary_host = primaries.get(sentinel.name, {}).get("ip", "")
-    sentinel.listens_on = connection.fields("INFO", "server").get("tcp_port", "")
+    sentinel.users = sorted(set(optional(connection, "ACL", "USERS") or []) - {"default"})
+    if pairs(optional(connection, "SENTINEL", "CONFIG", "GET", "announce-port") or []).get("announce-port", "0") != "0":
+        sentinel.listens_on = connection.fields("INFO", "server").get("tcp_port", "")

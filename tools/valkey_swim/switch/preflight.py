@@ -18,6 +18,11 @@ def server_obstacles(server: Server, facts: NativeFacts, as_set: bool) -> Iterat
     if facts.missing_commands:
         yield (f"the takeover needs {', '.join(facts.missing_commands)} under the usual name: restart it without that "
                "rename-command line, and restrict the command with ACL rules instead")
+    if facts.disabled_commands:
+        yield f"the module does not start while {', '.join(facts.disabled_commands)} is disabled: give it a secret name instead"
+    uses_tls = facts.settings.get("tls-replication") == "yes"
+    if server.address.rpartition(":")[2] == facts.settings.get("port" if uses_tls else "tls-port"):
+        yield f"swim.follow has to name the port that replicas use: run this tool at its {'TLS' if uses_tls else 'plain'} port"
     for command, reason in facts.denied_commands.items():
         yield f"the takeover needs {command}: {reason}"
     if facts.is_migrating:
@@ -43,12 +48,8 @@ def server_notes(server: Server, facts: NativeFacts) -> Iterator[str]:
                "replica loses all data. CONFIG SET save '3600 1' avoids both")
     if facts.modules:
         yield f"keep the loadmodule lines for {', '.join(facts.modules)}: a follower without them cannot apply their writes"
-    if not server.is_primary and server.replication.get("master_link_status") != "up":
-        yield "this replica has no link to its primary, so its restart may copy all data"
     if not server.is_primary and facts.settings.get("replica-priority") == "0":
         yield "replica-priority 0 does not keep a server from becoming the primary in the takeover"
-    if server.is_primary and server.replication.get("connected_slaves") == "0":
-        yield "this primary has no replica: start a new server with the module for it before the takeover"
     if server.is_primary and facts.replicas_to_write() == 1:
         yield "min-replicas-to-write stops writes while no replica is connected, which includes the time after the takeover"
 
@@ -58,9 +59,26 @@ def unassigned_slots(server: Server) -> int:
     return SLOTS - sum(int(bounds[-1]) - int(bounds[0]) + 1 for bounds in ranges)
 
 
+def bus_distances(server: Server) -> set[int]:
+    ports = [node.endpoint.partition(",")[0].rpartition(":")[2].split("@") for node in server.nodes]
+    return {int(bus) - int(port) for port, bus in ports if port != "0"}
+
+
+def endangered_copies(deployment: Deployment) -> Iterator[str]:
+    """The next restart could destroy what these servers have."""
+    followers = deployment.of_kind(Kind.FOLLOWER)
+    yield from sorted({text for server in followers for text in server.follow_report["missing"] if "SWIM.FOLLOW RESYNC" in text})
+    for server in deployment.of_kind(Kind.NATIVE_REPLICA):
+        primary = f"{server.replication['master_host']}:{server.replication['master_port']}"
+        if server.replication["master_link_status"] != "up" and primary not in [follower.address for follower in followers]:
+            yield (f"{server.address}: it has no link to its primary {primary}, and may have the only copy. Wait for its sync, "
+                   "or bring back or replace that primary")
+
+
 def obstacles(deployment: Deployment, as_set: bool) -> list[str]:
     found = [f"{server.address}: {obstacle}" for server in deployment.servers if server.native
              for obstacle in server_obstacles(server, server.native, as_set)]
+    found += endangered_copies(deployment)
     for sentinel in deployment.sentinels():
         if sentinel.other_names:
             found.append(f"{sentinel.address}: this Sentinel also watches {', '.join(sentinel.other_names)}, and the migration "
@@ -68,6 +86,8 @@ def obstacles(deployment: Deployment, as_set: bool) -> list[str]:
     clustered = [server for server in deployment.of_kind(Kind.NATIVE_PRIMARY) if server.nodes]
     if clustered and not deployment.serving() and (count := unassigned_slots(clustered[0])):
         found.append(f"{count} slots have no owner: assign them with valkey-cli --cluster fix {clustered[0].address}")
+    if clustered and len(bus_distances(clustered[0])) > 1:
+        found.append("the servers find each other only if cluster-port lies the same distance above port on all of them")
     if as_set and len([server for server in clustered if server.has_slots]) > 1:
         found.append("a set has one shard, and this cluster has more: leave out --set")
     return found
@@ -81,7 +101,10 @@ def notes(deployment: Deployment) -> list[str]:
             servers_by_note.setdefault(note, []).append(server)
     found = [f"{list_addresses(servers)}: {note}" for note, servers in servers_by_note.items()]
     found += [f"{sentinel.address}: this Sentinel was not checked ({sentinel.problem}). Make sure that it watches no other "
-              "primary, or give its password in SENTINEL_AUTH" for sentinel in deployment.sentinels() if sentinel.problem]
+              "primary and has no ACL users (see swim.sentinel-users), or give its password in SENTINEL_AUTH"
+              for sentinel in deployment.sentinels() if sentinel.problem]
+    if not deployment.of_kind(Kind.FOLLOWER):
+        found.append("give all servers the same swim.secret-file, or anybody who reaches the cluster bus can join")
     if silent := deployment.of_kind(Kind.SILENT):
         found.append(f"{list_addresses(silent)}: not checked. A server that is down must not come back without the module")
     return found

@@ -9,9 +9,9 @@ import os
 import time
 
 from ..connection import Access, Connection
-from ..errors import ErrorReply, Failure
+from ..errors import ErrorReply, Failure, NoReply
 from .deployment import Deployment, Kind, NodeLine, Sentinel, Server
-from .native import examine_sentinel, native_facts
+from .native import denied_commands, examine_sentinel, native_facts
 
 CONNECT_TIMEOUT_S = 5
 REPLY_TIMEOUT_S = 25  # A server replies to a takeover only when it is over.
@@ -50,13 +50,28 @@ def survey(addresses: list[str], access: Access) -> Deployment:
                 examine(server, connection, access)
         except (Failure, ValueError) as problem:
             server.problem, server.native = str(problem), None
+            server.kind = Kind.REFUSING if isinstance(problem, ErrorReply) else Kind.SILENT
         waiting += server.neighbours
-    return Deployment(sorted(found.values(), key=lambda server: server.address))
+    deployment = Deployment(sorted(without_aliases(list(found.values())), key=lambda server: server.address))
+    for server in deployment.servers:
+        if server.native:
+            with contextlib.suppress(NoReply), connect(server.address, access) as connection:
+                server.native.denied_commands = denied_commands(connection, deployment.replication_user() or "default")
+    return deployment
+
+
+def without_aliases(servers: list[Server]) -> list[Server]:
+    """A server may be found under a name and under an address. The one in CLUSTER NODES is kept, or else the first."""
+    by_identity: dict[str, Server] = {}
+    for server in sorted(servers, key=lambda one: one.address not in [node.address for node in one.nodes]):
+        by_identity.setdefault(server.run_id or server.address, server)
+    return list(by_identity.values())
 
 
 def examine(server: Server, connection: Connection, access: Access) -> None:
-    """Fills in the server's fields. The kind is set last, so a server that fails halfway counts as silent."""
+    """Fills in the server's fields, and raises a Failure if the server does not answer, or refuses a command."""
     server.replication = connection.fields("INFO", "replication")
+    server.run_id = connection.fields("INFO", "server").get("run_id", "")
     server.standalone = connection.fields("INFO", "cluster").get("cluster_enabled") != "1"
     if "role" not in server.replication:
         raise Failure("this is a Sentinel: name a server that it watches")
@@ -74,7 +89,7 @@ def examine(server: Server, connection: Connection, access: Access) -> None:
         neighbours += replication_neighbours(server.replication)
         if server.is_primary:
             server.sentinels = [visit(Sentinel(*found), access) for found in listen_for_sentinels(connection).items()]
-    server.neighbours = [address for address in neighbours if not address.startswith(":") and not address.endswith(":0")]
+    server.neighbours = [address for address in neighbours if address.rpartition(":")[0] and not address.endswith(":0")]
     server.kind = kind
 
 
@@ -90,6 +105,7 @@ def visit(sentinel: Sentinel, access: Access) -> Sentinel:
 
 def examine_with_module(server: Server, connection: Connection, cluster_command: str) -> Kind:
     server.follow_setting = connection.setting("swim.follow").replace(",", " ").split()
+    server.sentinel_port, server.sentinel_name = (connection.setting(f"swim.sentinel-{name}") for name in ("port", "name"))
     if connection.setting("swim.arbiter") == "yes":
         return Kind.ARBITER
     if connection.fields(cluster_command, "INFO").get("swim_follows"):
@@ -118,7 +134,7 @@ def replication_neighbours(replication: dict[str, str]) -> list[str]:
 def listen_for_sentinels(connection: Connection) -> dict[str, str]:
     """Subscribes to the Sentinels' channel, so the connection cannot be used for other commands afterwards."""
     sentinels: dict[str, str] = {}
-    with contextlib.suppress(Failure):
+    with contextlib.suppress(NoReply):  # A refusal is not ignored, because the Sentinels would then be overlooked.
         expected = connection.ask("PUBSUB", "NUMSUB", HELLO_CHANNEL)[1]
         connection.ask("SUBSCRIBE", HELLO_CHANNEL)
         deadline = time.monotonic() + HELLO_WAIT_S

@@ -19,7 +19,8 @@ def advise_back(deployment: Deployment, program: str) -> Advice:
         how = how_to_start_natively(old[0], deployment, program)
         return next_step(f"restart an old primary without the module: {old[0].address}\n{how}")
     reminder = "" if deployment.servers[0].standalone else " Set cluster-node-timeout back."
-    return Advice(Outcome.DONE, f"Done: no server runs the module.{reminder}")
+    return Advice(Outcome.DONE, f"Done: no server runs the module.{reminder} Before another migration, delete nodes.conf.swim* "
+                                "in each server's folder (the names begin with that of cluster-config-file).")
 
 
 def step_before_handing_back(deployment: Deployment, program: str) -> str | None:

@@ -11,23 +11,49 @@ def advise_forward(deployment: Deployment, set_requested: bool, program: str) ->
     sentinels = deployment.sentinels()
     with_module = deployment.of_kind(Kind.FOLLOWER, Kind.MEMBER, Kind.ARBITER)
     as_set = with_module[0].standalone if with_module else set_requested or bool(sentinels)
+    if advice := bring_source_back(deployment):
+        return advice
     if found := obstacles(deployment, as_set):
         return Advice(Outcome.OBSTACLE, "This stands in the way:\n  " + "\n  ".join(found))
     preparation = configuration(deployment, as_set) + "".join(f"\nnote: {note}" for note in notes(deployment))
+    alone = [server for server in deployment.of_kind(Kind.NATIVE_PRIMARY)
+             if server.replication["connected_slaves"] == "0" and (server.standalone or server.has_slots)]
+    if alone and not with_module:
+        return next_step(f"give each of these primaries a replica, without the module: {list_addresses(alone)}\n"
+                         "If it has one that is being restarted or is not connected, name that one in this command too.")
     if replicas := deployment.of_kind(Kind.NATIVE_REPLICA):
         return restart_replica(replicas, bool(sentinels), preparation)
     if deployment.of_kind(Kind.FOLLOWER):
         return stop_sentinels(deployment) if sentinels else take_over_or_wait(deployment, program)
     if not (members := deployment.of_kind(Kind.MEMBER)):
-        return next_step(f"start a server with the module for each shard.\n{preparation}")
+        return Advice(Outcome.OBSTACLE, f"No replica answers, so the migration cannot begin.\n{preparation}")
     if not deployment.serving() and not any(node.slots for node in members[0].nodes):
         return Advice(Outcome.OBSTACLE, f"No server with the module has slots or follows a primary: {list_addresses(members)}. "
                                         "Check swim.follow in the configuration, and what SWIM.STATUS says.")
     if old := deployment.of_kind(Kind.SILENT, Kind.NATIVE_PRIMARY):
-        return next_step(f"restart the old primaries with the module: {list_addresses(old)}")
+        return next_step(f"restart the old primaries with the module: {list_addresses(old)}\n"
+                         "Keep the lines for passwords that were printed for them before.\n"
+                         + configuration(deployment, as_set))
     if advice := move_spare_replica(members[0].nodes):
         return advice
     return Advice(Outcome.DONE, "Done: every server runs the module, and the cluster serves every slot.")
+
+
+def bring_source_back(deployment: Deployment) -> Advice | None:
+    """An old primary is down, or was given the module before the takeover."""
+    followers = deployment.of_kind(Kind.FOLLOWER)
+    if not followers or deployment.of_kind(Kind.MEMBER):
+        return None
+    sources = {shard["primary"] for server in followers for shard in server.follow_report["shards"]}
+    gone = [server for server in deployment.of_kind(Kind.FOLLOWER, Kind.SILENT) if server.address in sources]
+    if not gone and (sources or deployment.of_kind(Kind.NATIVE_PRIMARY)):
+        return None
+    return next_step(
+        f"start the old primaries as they were, without the module{': ' if gone else '.'}{list_addresses(gone)}\n"
+        "They need their data files, and get the module only after the takeover. If one is lost for good, SWIM.FOLLOW TAKEOVER "
+        "FORCE at a follower continues with the data of its replica.\n"
+        "Do not do this if other servers have already taken over: name one of those, and add them to swim.follow here."
+    )
 
 
 def restart_replica(replicas: list[Server], has_sentinels: bool, preparation: str) -> Advice:
@@ -51,11 +77,9 @@ def take_over_or_wait(deployment: Deployment, program: str) -> Advice:
     followers = deployment.of_kind(Kind.FOLLOWER)
     if all(server.follow_report["state"] == "ready" for server in followers):
         notes = "".join(f"\nnote: {note}" for note in followers[0].follow_report["notes"])
-        return next_step(f"bring the slots over. {program} --takeover {followers[0].address}{notes}")
-    has_source = any(server.follow_report["shards"] for server in followers)
-    if not has_source and not deployment.of_kind(Kind.NATIVE_PRIMARY, Kind.MEMBER):
-        return next_step("no old primary runs, so there is nothing to take over from. Start the old primaries as they were, "
-                         "without the module and with their data files. They get the module only after the takeover.")
+        return next_step(f"bring the slots over. {program} --takeover {followers[0].address}\n"
+                         "First give the old primaries their new configuration. If one is restarted without the module after "
+                         f"the takeover, it may accept writes that are then lost.{notes}")
     missing = dict.fromkeys(text for server in followers for text in server.follow_report["missing"])
     return next_step("wait until all is ready. Missing:\n  " + "\n  ".join(missing))
 
