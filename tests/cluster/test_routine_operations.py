@@ -533,6 +533,29 @@ def test_a_takeover_keeps_cluster_enable(restarted):
         check("CROSSSLOT" in str(survivor.ask("MSET", "a", 1, "b", 2)), "it is still a cluster")
 
 
+def test_a_primary_that_waits_for_a_forgotten_server_has_a_remedy():
+    """The remedy keeps the newest of the remaining copies."""
+    data = ready_set(4, config=DUMPS | {"swim.min-sync-replicas": 1})
+    primary, (lost, newest, _) = data.primary(), data.replicas()
+    lost_id = lost.call("SWIM.CLUSTER", "MYID")
+    primary.call("SET", "key", "old")
+    primary.call("SAVE")
+    primary.call("SET", "key", "value")
+    data.wait_replicated()
+    newest.call("SAVE")
+    for server in data.all:
+        server.kill_keeper()
+        server.stop()
+    for server in data.all:
+        server.lose()
+    for server in set(data.all) - {lost}:
+        server.start()
+    wait_until(lambda: primary.call("SWIM.CLUSTER", "FORGET", lost_id), "the lost server is forgotten")
+    wait_until(lambda: "waits for a forgotten server" in str(status(primary)), "the status names the cause", 60)
+    follow(status(primary)["findings"][0], newest)
+    still_serves(newest)
+
+
 def test_a_wiped_seed_learns_of_a_set_that_has_no_majority():
     """Otherwise its status advises beginning a second set."""
     data = DataSet(2, 0, config=DUMPS)

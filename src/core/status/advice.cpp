@@ -192,6 +192,9 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
       return remedy_of_refusal(cluster, finding, *replica);
   }
   if (const auto waiting = waiting_of(cluster, finding)) {
+    if (waiting->awaited.empty() && finding.cause == Cause::not_serving)
+      return "it waits for a forgotten server, which may have had confirmed writes; to serve without them: " +
+             command_of(*waiting);
     if (waiting->awaited.empty())
       return "look again in 10 s; if it stays so, its voters have been forgotten: " + command_of(*waiting);
     std::vector<const Node*> awaited;

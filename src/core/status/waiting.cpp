@@ -66,6 +66,7 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
   Waiting waiting;
   waiting.command = "CLUSTER FAILOVER FORCE";
   std::vector<const Node*> nodes;
+  bool awaits_somebody = false;  // also if `nodes` is empty, because forgotten servers still count
   switch (finding.cause) {
     case Cause::no_majority:
     case Cause::no_witness:
@@ -73,7 +74,7 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
       nodes = missing_voters(cluster, shard);
       waiting.survivor = best_survivor(shard, true);
       waiting.command = "CLUSTER FAILOVER TAKEOVER";
-      waiting.two_primaries = true;
+      waiting.two_primaries = awaits_somebody = true;
       break;
     case Cause::no_failover:
     case Cause::no_recent_copy:
@@ -81,15 +82,15 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
       waiting.survivor = best_survivor(shard, false);
       break;
     case Cause::not_serving:
-      waiting.survivor = shard.primary();
-      for (const auto& id : waiting.survivor->facts->awaits) {
+      waiting.survivor = best_survivor(shard, true);
+      awaits_somebody = !shard.primary()->facts->awaits.empty();
+      for (const auto& id : shard.primary()->facts->awaits) {
         if (const auto* node = cluster.find(id)) nodes.push_back(node);
       }
       break;
     default: break;
   }
-  // Voters that are forgotten cannot be waited for, and still count.
-  if ((nodes.empty() && !waiting.two_primaries) || waiting.survivor == nullptr) return std::nullopt;
+  if ((nodes.empty() && !awaits_somebody) || waiting.survivor == nullptr) return std::nullopt;
   // FORCE is refused at a replica that has never had the data.
   const auto& has = *waiting.survivor->facts;
   if (finding.cause != Cause::not_serving && has.keys == 0 && !has.version.known())
