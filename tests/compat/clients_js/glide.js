@@ -11,6 +11,7 @@ class Adapter {
   constructor(library, ports, resp) {
     const protocol = resp === 3 ? glide.ProtocolVersion.RESP3 : glide.ProtocolVersion.RESP2;
     this.options = { addresses: ports.map((port) => ({ host: "127.0.0.1", port })), protocol };
+    this.sharesSubscriptions = true; // Classic and shard channels use one connection to a server.
     const why = "PubSub subscriptions require RESP3 protocol, but RESP2 was configured.";
     if (resp === 2) this.notOffered = { pubsub: why };
     // One channel of each of the three shards, since a subscription is on the connection to its channel's shard only.

@@ -44,6 +44,8 @@ class PubSub extends Kind {
         continue;
       }
       const kinds = name === "news" ? ["dying", "cut", "failover"] : ["kill", "failover", "move"];
+      // When a shard channel moves, the module ends its subscribers' connections (docs/applications.md).
+      if (name === "news" && this.adapter.sharesSubscriptions) kinds.push("move");
       const missing = [...sent.keys()].filter((number) => number > sentBeforeFirst && !received.has(number));
       const calm = missing.filter((number) => !this.ledger.disturbed(...sent.get(number), kinds, GRACE_S));
       if (calm.length) {
