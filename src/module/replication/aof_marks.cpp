@@ -5,8 +5,8 @@
 
 #include <algorithm>
 #include <bit>
+#include <chrono>
 #include <fstream>
-#include <random>
 #include <sstream>
 #include <tuple>
 #include <utility>
@@ -36,7 +36,9 @@ std::filesystem::path working_directory() {
 
 std::uint64_t this_boot() {
   std::string id;
-  return std::ifstream("/proc/sys/kernel/random/boot_id") >> id ? hash64(id) : std::random_device{}();
+  if (!(std::ifstream("/proc/sys/kernel/random/boot_id") >> id))
+    id = std::to_string(std::chrono::system_clock::now().time_since_epoch().count());
+  return hash64(id);
 }
 
 void AofMarks::open(const std::string& path, const std::string& folder, const std::string& name) {
