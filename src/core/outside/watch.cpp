@@ -17,7 +17,7 @@ constexpr std::size_t servers_max = 1'000;  // of whatever the other side tells
 using Commands = std::vector<std::vector<std::string>>;
 
 // A server of a set refuses CLUSTER as a plain one does.
-const Commands who = {{"INFO", "replication", "swim", "server", "keyspace"},
+const Commands who = {{"INFO", "replication", "swim", "server", "keyspace", "persistence"},
                       {"CLUSTER", "INFO"},
                       {"CONFIG", "GET", "swim.follow"},
                       {"CLUSTER", "MYID"}};
@@ -181,7 +181,7 @@ bool OutsideWatch::note_companion(const ServerAddress& at, const OutsideAnswer& 
   const auto id = node_in(info) ? node_in(info) : NodeId::parse(reply_text(answer.replies[id_at]));
   const bool may_be_alike = is_configured_alike(answer) || !reply_error(answer.replies[setting_at]).empty();
   const bool waits = may_be_alike && info_value(cluster, "cluster_slots_assigned") != "16384";
-  if (waits && keys_in(info) == 0) empty_companions_.insert(at);
+  if (waits && keys_in(info) == 0 && info_value(info, "loading") == "0") empty_companions_.insert(at);
   if (!id || *id == self_) return true;
   const auto followed = info_value(cluster, "swim_follows");
   // A member of another cluster that has kept its own swim.follow says "nobody-yet" for a moment at each start.

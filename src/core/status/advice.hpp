@@ -14,8 +14,9 @@ std::string command_of(const Waiting& waiting);                       // to past
 std::string remedy(const Cluster& cluster, const Finding& finding);   // one sentence, or a command
 std::string shard_name(const Cluster& cluster, const Shard& shard);   // "shard 2 (slots 5461-10922)"
 std::string slots_shown(const SlotSet& slots);
-std::string at(const Node& node,
-               const std::string& command);   // the valkey-cli command line that runs it there
+
+// The valkey-cli command line that runs this command on that server.
+std::string at(const Node& node, const std::string& command);
 const Node& contact(const Cluster& cluster);  // any server that tools can be pointed at
 
 }  // namespace vswim::core::status
