@@ -31,6 +31,18 @@ PINNED = {
         shards=0 replicas=2 files=everysec confirmed=no
         wait 1
         power_failure primary 0""",
+    "empty_replica_among_lost_servers": """
+        shards=0 replicas=1 arbiters=1 files=dumps seeds=first
+        wipe replica 0
+        wait 2
+        wipe replica 0
+        wait 2
+        wipe replica 0
+        wait 2
+        slow_saves primary 0
+        wipe replica 0
+        wait 2
+        wipe primary 0""",
     "single_seed": """
         shards=0 replicas=2 files=none seeds=first announce=replica-port
         rollout""",

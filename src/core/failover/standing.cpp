@@ -34,7 +34,7 @@ bool nothing_is_left(const Machine& m) {
   }
   return m.is_gone(named->node) && std::ranges::none_of(members, [&](const NodeId& node) {
            const auto offset = m.view.offset(node);
-           return node != named->node && offset && offset->may_stand;
+           return !m.is_gone(node) && offset && offset->may_stand;
          });
 }
 

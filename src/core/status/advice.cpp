@@ -295,11 +295,18 @@ std::string open_ports(const Finding& finding) {
          " port to all other servers: " + ports;
 }
 
-// A server without a majority cannot forget anybody.
+// A server without a majority cannot forget anybody, and a replica cannot forget its primary.
 std::string last_resort_when_cut_off(const Cluster& cluster, const Finding& finding) {
   const auto& asked = contact(cluster);
-  if (!asked.facts || asked.facts->majority) return or_forget(cluster, *finding.nodes.front());
-  return "; only if you know that they are all lost for good: " + at(asked, "CLUSTER FAILOVER TAKEOVER");
+  const auto& shard = *std::ranges::find_if(cluster.shards, [&](const Shard& one) {
+    return std::ranges::find(one.nodes, asked.id, &Node::id) != one.nodes.end();
+  });
+  const bool lost_primary = shard.has_primary && !shard.primary()->facts;
+  if (!asked.facts || (asked.facts->majority && !lost_primary))
+    return or_forget(cluster, *finding.nodes.front());
+  const auto* survivor = best_survivor(shard, true);
+  return "; only if you know that they are all lost for good: " +
+         at(survivor == nullptr ? asked : *survivor, "CLUSTER FAILOVER TAKEOVER");
 }
 
 }  // namespace

@@ -7,20 +7,6 @@ namespace vswim::core::status {
 
 namespace {
 
-// The server with the newest copy. If versions do not decide, it is the primary unless that is empty, or else the highest offset.
-const Node* best_survivor(const Shard& shard, bool primary_too) {
-  const auto rank = [&](const Node& node) {
-    return std::tuple(node.facts->keys > 0, &node == shard.primary(), node.facts->offset);
-  };
-  const Node* best = nullptr;
-  for (const auto& node : shard.nodes) {
-    if (!node.facts || node.arbiter || (!primary_too && &node == shard.primary())) continue;
-    const Age age = best == nullptr ? Age::newer : compare(node.facts->version, best->facts->version);
-    if (age == Age::newer || (age != Age::older && rank(node) > rank(*best))) best = &node;
-  }
-  return best;
-}
-
 // The newest that any member of the shard knows.
 Awaited last_seen(const Shard& shard, const Node& node) {
   const bool member = std::ranges::find(shard.nodes, node.id, &Node::id) != shard.nodes.end();
@@ -47,6 +33,19 @@ std::uint64_t lead_of(const Waiting& waiting, const Awaited& awaited) {
 }
 
 }  // namespace
+
+const Node* best_survivor(const Shard& shard, bool primary_too) {
+  const auto rank = [&](const Node& node) {
+    return std::tuple(node.facts->keys > 0, &node == shard.primary(), node.facts->offset);
+  };
+  const Node* best = nullptr;
+  for (const auto& node : shard.nodes) {
+    if (!node.facts || node.arbiter || (!primary_too && &node == shard.primary())) continue;
+    const Age age = best == nullptr ? Age::newer : compare(node.facts->version, best->facts->version);
+    if (age == Age::newer || (age != Age::older && rank(node) > rank(*best))) best = &node;
+  }
+  return best;
+}
 
 std::vector<const Node*> missing_voters(const Cluster& cluster, const Shard& shard) {
   std::vector<const Node*> nodes;
@@ -91,9 +90,8 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
     default: break;
   }
   if ((nodes.empty() && !awaits_somebody) || waiting.survivor == nullptr) return std::nullopt;
-  // FORCE is refused at a replica that has never had the data.
-  const auto& has = *waiting.survivor->facts;
-  if (finding.cause != Cause::not_serving && has.keys == 0 && !has.version.known())
+  // FORCE is refused at a replica that has never had the data, even if it still has the keys of its former shard.
+  if (finding.cause != Cause::not_serving && !waiting.survivor->facts->version.known())
     waiting.command = "CLUSTER FAILOVER TAKEOVER";
   if (!nodes.empty()) waiting.lost_bytes = 0;
   for (const auto* node : nodes) {

@@ -26,6 +26,8 @@ struct Waiting {  // points into the Cluster that it is about
   std::optional<std::uint64_t> lost_bytes;
 };
 
+// The server with the newest copy. If versions do not decide, it is the primary unless that is empty, or else the highest offset.
+const Node* best_survivor(const Shard& shard, bool primary_too);
 std::vector<const Node*> missing_voters(const Cluster& cluster, const Shard& shard);
 // Absent: the finding is about something else, or nobody of the shard is left to go on.
 std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding);

@@ -98,6 +98,18 @@ TEST_CASE("slots are not given away while a shard without a majority may have th
   CHECK(remedy(cluster, verdict.findings.at(0)).ends_with("-h 10.0.0.1 -p 6379 CLUSTER FAILOVER TAKEOVER"));
 }
 
+TEST_CASE("a replica that is cut off is not told to forget its own primary") {
+  auto cluster = healthy();
+  for (auto& shard : cluster.shards) {
+    for (auto& node : shard.nodes) {
+      if (node.machine != "10.0.0.11") node.facts.reset();
+    }
+  }
+  const auto verdict = judge(cluster);
+  REQUIRE(verdict.findings.at(0).cause == Cause::cut_off);
+  CHECK(remedy(cluster, verdict.findings.at(0)).ends_with("-h 10.0.0.11 -p 6379 CLUSTER FAILOVER TAKEOVER"));
+}
+
 TEST_CASE("a whole cluster survives any one loss, and nothing needs to be done") {
   const auto cluster = healthy();
   const auto verdict = judge(cluster);
