@@ -84,7 +84,8 @@ inline constexpr Setting own_settings[] = {
     {"sentinel-port", NumberSetting{&OwnSettings::sentinel_port, 0, 0, 65'535}, Changed::by_restart,
      "where it [answers as a Sentinel](one-data-set.md#the-sentinel-port); 0: nowhere"},
     {"sentinel-announce-port", NumberSetting{&OwnSettings::sentinel_announce_port, 0, 0, 65'535},
-     Changed::by_restart, "the number under which clients reach that port, if it is another one"},
+     Changed::by_restart,
+     "the port that clients use to reach the Sentinel port, if it differs from `swim.sentinel-port`"},
     {"sentinel-name", TextSetting{&OwnSettings::sentinel_name, is_sentinel_name, "mymaster"},
      Changed::by_restart, "the name that clients ask for there"},
     {"sentinel-password", TextSetting{&OwnSettings::sentinel_password}, Changed::by_restart, "of that port"},
@@ -122,7 +123,7 @@ inline constexpr Setting own_settings[] = {
      "a command may keep the server busy for so long; then its client is disconnected and a replica takes "
      "over"},
     {"slow-script-failover", YesNoSetting{&OwnSettings::slow_script_failover, false}, Changed::by_config_set,
-     "that limit applies to [scripts](recovering.md#a-script-never-ends), too"},
+     "with `yes`, `swim.core-stall-limit-ms` also applies to [scripts](recovering.md#a-script-never-ends)"},
     {"keeper", YesNoSetting{&OwnSettings::keeper, true}, Changed::by_restart,
      "a helper process tells the others [at once](recovering.md#a-server-dies) when the server has died, and "
      "votes in its place"},
