@@ -158,7 +158,8 @@ class Run:
     def play(self):
         if self.deployment.kind == "sentinel":
             self.operator.watch_with_sentinels([take_port() for _ in self.servers])
-            wait_until(lambda: self.servers[0].call("PUBSUB", "NUMSUB", "__sentinel__:hello")[1] == len(self.servers), "Sentinels")
+            count = ("PUBSUB", "NUMSUB", "__sentinel__:hello")
+            wait_until(lambda: self.servers[0].call(*count)[1] == len(self.servers), "all Sentinels have subscribed")
         for writer in self.writers:
             writer.start()
         for back in (False, True, False):

@@ -73,15 +73,15 @@ FollowReport follow_report(const Machine& m, const OutsideWords& words) {
       if (word.primary != row.primary) continue;
       if (!row.follower.empty())
         lacks("two servers follow " + row.primary + ": one is about to become the other's replica");
+      for (const auto& text : {word.trouble, word.obstacle}) {
+        if (!text.empty()) lacks(text);
+      }
       if (row.linked) continue;
       const auto endpoint = m.name_of(node);
       row.follower = endpoint.substr(0, endpoint.find(' '));
       row.linked = word.linked;
       row.behind = word.behind;
       row.seconds = std::max(silent_s, seconds_behind(shard, endpoint_of(m.view, m.settings, node)));
-      for (const auto& text : {word.trouble, word.obstacle}) {
-        if (!text.empty()) lacks(text);
-      }
     }
     const auto name = row.primary + " (slots " + row.slots + ")";
     if (row.follower.empty()) {
