@@ -230,6 +230,14 @@ class Server:
         text = self.call(*command)
         return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
 
+    def runs_longer_than(self, seconds, what):
+        """Waits until its own clock has advanced by more than so many seconds."""
+        def uptime():
+            return int(self.fields("INFO", "server")["uptime_in_seconds"])
+
+        began = uptime()
+        wait_until(lambda: uptime() > began + seconds, what)
+
     def cluster_info(self):
         return self.fields("CLUSTER", "INFO")
 

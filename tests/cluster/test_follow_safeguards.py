@@ -81,8 +81,7 @@ def test_a_follower_that_holds_back_does_not_join_one_that_copied_the_empty_sour
     switch(holder, "has restarted with", 2)
     migrate(other)
     wait_until(lambda: "has restarted with" in str(follow(other)["missing"]), "the two followers have met")
-    began = int(holder.fields("INFO", "server")["uptime_in_seconds"])
-    wait_until(lambda: int(holder.fields("INFO", "server")["uptime_in_seconds"]) > began + 3, "it has looked for its place")
+    holder.runs_longer_than(3, "it has looked for its place")
     equal(holder.call("DBSIZE"), 100, "the keys of the follower")
 
 

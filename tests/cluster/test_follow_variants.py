@@ -70,8 +70,7 @@ def test_an_old_primary_may_return_as_a_native_replica_and_be_promoted():
     wait_until(lambda: follows(old, new), "the old primary follows")
 
     def stays_reachable():
-        began = int(old.fields("INFO", "server")["uptime_in_seconds"])
-        wait_until(lambda: int(old.fields("INFO", "server")["uptime_in_seconds"]) > began + 2, "it has been checked again")
+        old.runs_longer_than(2, "it has been checked again")
         equal(old.connect().call("PING"), "PONG", "a new client")
 
     stays_reachable()

@@ -44,8 +44,7 @@ def ready_set(servers=3, arbiters=0, **options):
 
 def still_serves(server):
     """Also after a lease has had the time to run out."""
-    began = int(server.fields("INFO", "server")["uptime_in_seconds"])
-    wait_until(lambda: int(server.fields("INFO", "server")["uptime_in_seconds"]) > began + 2, "two leases have passed")
+    server.runs_longer_than(2, "two leases have passed")
     wait_until(lambda: server.call("APPEND", "key", ""), f"{server} serves")
     equal(server.call("GET", "key"), "value", "the data")
 
@@ -183,8 +182,7 @@ def test_a_primary_that_cannot_save_hands_over_but_never_to_a_full_disk():
 
     fill_disk(second)
     wait_verdict(first, "down", "writes-refused")
-    began = int(second.fields("INFO", "server")["uptime_in_seconds"])
-    wait_until(lambda: int(second.fields("INFO", "server")["uptime_in_seconds"]) > began + 3, "it has had time to hand over")
+    second.runs_longer_than(3, "it has had time to hand over")
     check("cannot save its data, so it asks" not in second.log(), "nobody is asked while all disks are full")
 
     (first.folder / "dump.rdb").rmdir()

@@ -4,6 +4,7 @@ from __future__ import annotations
 import ipaddress
 from typing import Iterable, Iterator
 
+from ..address import split_address
 from .deployment import Deployment, Kind, NativeFacts, Sentinel, Server
 
 
@@ -12,7 +13,7 @@ def indented(lines: Iterable[str]) -> str:
 
 
 def host_of(address: str) -> str:
-    return address.rpartition(":")[0].strip("[]")
+    return split_address(address)[0]
 
 
 def is_name(host: str) -> bool:

@@ -47,8 +47,8 @@ def denied_commands(connection: Connection, user: str) -> dict[str, str]:
     return {command: verdict for command, verdict in verdicts.items() if verdict not in ("OK", None)}
 
 
-def native_facts(connection: Connection, needs_password: bool) -> NativeFacts:
-    info = connection.fields("INFO", "server")
+def native_facts(connection: Connection, info: dict[str, str], needs_password: bool) -> NativeFacts:
+    """`info` holds the fields of INFO server."""
     facts = NativeFacts(info.get("valkey_version") or info["redis_version"], "valkey_version" not in info, needs_password)
     described = optional(connection, "COMMAND", "INFO", *NEEDED_COMMANDS) or []
     facts.missing_commands = [name for name, description in zip(NEEDED_COMMANDS, described) if description is None]

@@ -71,7 +71,8 @@ def without_aliases(servers: list[Server]) -> list[Server]:
 def examine(server: Server, connection: Connection, access: Access) -> None:
     """Fills in the server's fields, and raises a Failure if the server does not answer, or refuses a command."""
     server.replication = connection.fields("INFO", "replication")
-    server.run_id = connection.fields("INFO", "server").get("run_id", "")
+    info = connection.fields("INFO", "server")
+    server.run_id = info.get("run_id", "")
     server.standalone = connection.fields("INFO", "cluster").get("cluster_enabled") != "1"
     if "role" not in server.replication:
         raise Failure("this is a Sentinel: name a server that it watches")
@@ -81,7 +82,7 @@ def examine(server: Server, connection: Connection, access: Access) -> None:
         kind = examine_with_module(server, connection, cluster_command)
     else:
         kind = Kind.NATIVE_PRIMARY if server.is_primary else Kind.NATIVE_REPLICA
-        server.native = native_facts(connection, needs_password(server.address, access))
+        server.native = native_facts(connection, info, needs_password(server.address, access))
     if not server.native or not (server.standalone or "CLUSTER" in server.native.missing_commands):
         server.nodes = parse_nodes(connection.ask(cluster_command, "NODES"))
     neighbours = server.follow_setting + [node.address for node in server.nodes]
