@@ -94,7 +94,10 @@ struct Shown {  // Core's main thread has applied this shard-log revision (rule 
   std::uint64_t namespace_number = 0;
   Revision revision;
 };
-struct Pulse {};       // Core's main thread is alive (rule L8)
+struct Pulse {  // Core's main thread is alive (rule L8)
+  Duration
+      silence{};  // It is about to run a script, and counts as alive for this long without another pulse.
+};
 struct ReleaseLease {  // Core has stopped serving on purpose: give the lease, and leadership, back (rule L9)
   Ticket ticket;
 };

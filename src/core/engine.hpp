@@ -116,7 +116,8 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   std::uint32_t replicas = 0;          // primary: connected replicas that have its data and get what is new
   std::uint32_t syncing_replicas = 0;  // primary: connected replicas that are still receiving a full sync
   std::string link;                    // replica, while it is up: this node's end of it, "ip:port"
-  // The code of the error that clients get for writes ("OOM"), or for new connections. A replica tells what they would get after its promotion.
+  // The code of the error that clients get for writes ("OOM"), or for new connections. A replica tells what they would get after its promotion,
+  // or NOSPACE if its next save would fail, or NOAUTH if its next login at a primary would.
   std::string refusal;
   friend bool operator==(const EngineReport&, const EngineReport&) = default;
 };

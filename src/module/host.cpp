@@ -79,7 +79,10 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
                },
                [this](std::uint64_t client) { transactions_.forget(client); },
                [this](std::string_view key) { return held_.arrives(key); },
-               [this] { return graceful_.state() == GracefulEnd::State::handing_over; }}),
+               [this] { return graceful_.state() == GracefulEnd::State::handing_over; },
+               [this] {
+                 if (node_) node_->submit(contract::Pulse{situation_.script_silence});
+               }}),
       run_as_(api, filter_, names_, commands_, clients_, waiting_, callbacks.late_reply),
       detached_(api, ctx, run_as_, waiting_, callbacks.run_due),
       transactions_(api, run_as_, detached_, filter_, access_, clients_, settings_),
@@ -231,7 +234,7 @@ void Host::feed_core(Instant now) {
     core_.on_wall_clock(runtime::wall_offset_now());
     report_wanted_ = true;
     settings_wanted_ |= settings_.set_seed_lookup(node_->seed_lookup());
-    settings_wanted_ |= settings_.read_sentinel_users();
+    settings_wanted_ |= settings_.read_users();
     if (security_.policy_check_due(now)) security_.apply_peer_policy();
   }
   // Before the events: a report that one of them makes Core ask for follows the actions that come with it.
@@ -261,6 +264,8 @@ void Host::report_engine(Instant now) {
   report_wanted_ = false;
   core::EngineReport report = engine_.report(now);
   report.uses_other_databases = keys_.has_foreign_database && !slotless_ && !other_databases().empty();
+  if (report.is_replica && report.refusal.empty() && settings_.replication_login_fails())
+    report.refusal = "NOAUTH";
   report.rejected_writes =
       report.is_replica && core_.routing().outside && engine_.rejected_writes.any(api_, ctx_);
   next_beat_ = now + (report == reported_ ? idle_interval : pulse_interval);

@@ -47,6 +47,7 @@ void Host::apply_to_commands() {
   situation_.allow_reads_when_down = server.yes("cluster-allow-reads-when-down");
   situation_.allow_pubsubshard_when_down = server.yes("cluster-allow-pubsubshard-when-down");
   situation_.confirms = settings_.own.min_sync_replicas > 0;
+  situation_.script_silence = settings_.script_silence();
   situation_.debug = server.text("enable-debug-command");
   situation_.modules = server.text("enable-module-command");
   const bool wanted = server.yes("cluster-slot-stats-enabled");

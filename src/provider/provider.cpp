@@ -169,8 +169,8 @@ void Provider::State::submit(Instant now, const contract::Operation& operation) 
                    if (seat != nullptr && shown.namespace_number == namespace_number)
                      seat->shown(now, shown.revision.minor);
                  },
-                 [&](const contract::Pulse&) {
-                   for (auto& [shard, seat] : seats) seat.pulse(now);
+                 [&](const contract::Pulse& pulse) {
+                   for (auto& [shard, seat] : seats) seat.pulse(now, pulse.silence);
                  },
                  [&](const contract::ReleaseLease& release) { release_seats(now, release.ticket); },
                  [&](const contract::ResumeLease&) { resume_seats(now); },

@@ -120,9 +120,9 @@ void ShardLog::shown(Instant now, Revision revision) {
   state.after_input(now);
 }
 
-void ShardLog::pulse(Instant now) {
+void ShardLog::pulse(Instant now, Duration silence) {
   const bool was_alive = state_->core_alive(now);
-  state_->pulse_at = now;
+  state_->pulse_at = now + silence;
   if (!was_alive) state_->request_at = std::min(state_->request_at, now);
 }
 

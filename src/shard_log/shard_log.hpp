@@ -176,7 +176,7 @@ class ShardLog {
   // ---- this node's Core, through the provider ----
   void propose(Instant now, ProposalSequence sequence, const Batch& batch);  // answered by ProposalDone
   void shown(Instant now, Revision revision);
-  void pulse(Instant now);
+  void pulse(Instant now, Duration silence = {});
   void advise_rank(Instant now, std::uint32_t rank);
   // L9; answered by Released. When the node ends its vote goes first, a witness's too: T/2 at most.
   void release(Instant now, Ticket ticket, bool node_ends);

@@ -11,6 +11,7 @@ from harness import check, equal, main, say, wait_until
 from history import now
 from network import Network, run
 from rounds import ROUNDS, SEED, Round, Tally
+from test_routine_operations import wait_verdict
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.busy]
 
@@ -138,6 +139,24 @@ def test_start_on_a_full_disk():
         disk.mend()
         victim.start()
         network.wait_ok()
+    disk.end()
+
+
+@pytest.mark.module_only("a native cluster has no such status")
+@pytest.mark.parametrize("persistence", [{"save": "3600 1"}, {"appendonly": "yes"}])
+def test_status_is_not_ok_while_a_replica_has_no_room_for_its_next_save(persistence):
+    network = Network(3, config=persistence)
+    with network:
+        primary, replica = network[0], network[1]
+        disk = Disk(replica, "tmpfs")
+        network.start()
+        network.create_small([primary], [(replica, primary)])
+        wait_verdict(primary, "ok")
+        disk.fail()
+        (finding,) = wait_verdict(primary, "at-risk", "replica-refuses")["findings"]
+        check("make room" in finding["remedy"], finding["remedy"])
+        disk.mend()
+        wait_verdict(primary, "ok")
     disk.end()
 
 

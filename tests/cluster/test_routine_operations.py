@@ -298,20 +298,43 @@ def test_status_is_not_ok_while_the_only_replica_hangs():
     wait_verdict(primary, "at-risk", "silent")
 
 
-def test_status_warns_if_slow_scripts_would_cause_a_failover():
-    primary = ready_set(2, 1).primary()
-    equal(status(primary)["warnings"], [], "the warnings for the default settings")
-    primary.call("CONFIG", "SET", "lua-time-limit", 60_000)
-    wait_until(lambda: "busy-reply-threshold" in str(status(primary)["warnings"]), "the warning")
+@pytest.mark.busy
+@pytest.mark.parametrize("threshold", [60_000, 0])
+def test_a_raised_script_threshold_does_not_turn_a_slow_script_into_a_failover(threshold):
+    data = ready_set(2, 1, config={"busy-reply-threshold": threshold, "swim.core-stall-limit-ms": 1000})
+    primary, (replica,) = data.primary(), data.replicas()
+    client = primary.connect(timeout_s=120)
+    script = "local ends = os.clock() + 4 repeat until os.clock() >= ends return redis.call('INCR', 'runs')"
+    equal(client.call("EVAL", script, 0), 1, "the reply of the script")
+    client.send(["MULTI"], ["EVAL", script, 0], ["EXEC"])
+    equal([client.read() for _ in range(3)], ["OK", "QUEUED", [2]], "the replies of the transaction")
+    equal(data.primary(), primary, "the primary")
+
+    primary.runs_longer_than(1, "the script is no longer the last thing that it has begun")
+    client.send(["DEBUG", "SLEEP", 600])
+    wait_until(lambda: replica.role() == "master", "the replica takes over from a primary that hangs", 25)
 
 
-def test_status_warns_of_a_replication_password_that_was_not_rotated():
-    primary = ready_set(2, 1).primary()
-    client = primary.connect()
-    client.call("CONFIG", "SET", "requirepass", "new", "masterauth", "old")
-    wait_until(lambda: "primaryauth" in client.call("SWIM.STATUS", "JSON"), "the warning")
-    client.call("CONFIG", "SET", "masterauth", "new")
-    wait_until(lambda: "primaryauth" not in client.call("SWIM.STATUS", "JSON"), "the warning has gone")
+@pytest.mark.parametrize("user", ["default", "replicator"])
+def test_status_is_not_ok_with_a_replication_password_that_was_not_rotated(user):
+    data = ready_set(2, 1)
+    clients = [server.connect() for server in (data.primary(), *data.replicas())]
+
+    def everywhere(*command):
+        for client in clients:
+            client.call(*command)
+
+    def report():
+        return json.loads(clients[0].call("SWIM.STATUS", "JSON"))
+
+    everywhere("ACL", "SETUSER", user, "on", "resetpass", ">old", ">new", "+@all", "~*", "&*")
+    everywhere("CONFIG", "SET", "masteruser", "" if user == "default" else user, "masterauth", "old")
+    wait_until(lambda: report()["verdict"] == "ok" and not report()["warnings"], "both passwords are valid")
+    everywhere("ACL", "SETUSER", user, "<old")
+    wait_until(lambda: report()["verdict"] == "at-risk" and "masterauth" in report()["findings"][0]["remedy"], "the finding")
+    wait_until(lambda: "primaryauth" in str(report()["warnings"]), "the warning about the primary's own password")
+    everywhere("CONFIG", "SET", "masterauth", "new")
+    wait_until(lambda: report()["verdict"] == "ok" and not report()["warnings"], "the new password is in use")
 
 
 def test_status_names_a_server_whose_keys_keep_it_out_of_the_set():

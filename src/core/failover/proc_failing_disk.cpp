@@ -17,7 +17,8 @@ constexpr Duration wish_interval = seconds(1);
 
 bool lacks_room(const Machine& m) {
   const auto& report = m.engine.report;
-  return report.refusal == "MISCONF" || (report.is_replica && report.refusal == "OOM");
+  return report.refusal == "MISCONF" || report.refusal == "NOSPACE" ||
+         (report.is_replica && report.refusal == "OOM");
 }
 
 void step_failing_disk(Machine& m) {

@@ -104,6 +104,7 @@ std::string why_refused(const Node& primary) {
   const auto& code = primary.facts->refusal;
   if (code == "OOM") return primary.address + " has used up its maxmemory, and may evict nothing (OOM)";
   if (code == "MISCONF") return primary.address + " could not save its data to its disk (MISCONF)";
+  if (code == "NOSPACE") return primary.address + " has too little room on its disk to save its data";
   if (code == "BUSY")
     return primary.address + " has been running one script for longer than busy-reply-threshold (BUSY)";
   if (code == "NOREPLICAS") return "fewer replicas are in sync than min-replicas-to-write (NOREPLICAS)";
@@ -136,6 +137,10 @@ std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding, co
     return "allow it more: " + at(primary, "CONFIG SET maxmemory <bytes>") +
            "; or delete keys, or move slots away";
   if (code == "MISCONF") return "make room on its disk, then: " + at(primary, "BGSAVE");
+  if (code == "NOSPACE") return "make room on the disk of " + primary.address;
+  if (code == "NOAUTH")
+    return "give it the current password: " + at(primary, "CONFIG SET masterauth <password>") +
+           ", and do the same at the other servers";
   if (code == "BUSY") return remedy_of_script(cluster, *finding.shards.front(), primary);
   if (code == no_room)
     return "end clients that are not needed, or restart it with a higher limit of file descriptors (ulimit "
@@ -408,6 +413,9 @@ std::string what(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::silent)
     return list(finding.nodes) + " did not answer: what " + shard_name(cluster, shard) +
            " would survive is unsure";
+  if (finding.cause == Cause::replica_refuses && finding.nodes.front()->facts->refusal == "NOAUTH")
+    return shard_name(cluster, shard) + " may lose a replica at the next failover: " + list(finding.nodes) +
+           " has a primaryauth (masterauth) that its own users do not accept";
   if (finding.cause == Cause::replica_refuses)
     return shard_name(cluster, shard) + " may refuse writes after a failover: its replica " +
            why_refused(*finding.nodes.front());

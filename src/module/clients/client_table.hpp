@@ -55,6 +55,7 @@ struct ClientState {
   bool brings_keys =
       false;  // so is this command: from another shard, and as safe here as this shard's keys are
   bool reply_awaits_write = false;  // If its current command writes, the reply is held for confirmation.
+  bool sent_script_since_multi = false;
   // A transaction of the server's.
   bool in_transaction =
       false;  // MULTI was passed on; whether the server refused it shows at the next command

@@ -127,8 +127,10 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, bool let_go, bool
   const Command* named = commands_.find(api_.text(arguments[0]));
   const Command* command = part_of(named, arguments, count);
   const Arguments words{api_, nullptr, count, arguments};
-  if (command && command->script)
+  if (command && command->script) {
+    filter_.announce_script();
     filter_.inner.script_begins(*command, words, filter_.router.slots_of(*command, words).slot);
+  }
   if (command && command->name.starts_with("function")) filter_.router.functions_changed();
   if (command && command->name.starts_with("acl")) filter_.access.users_changed();
   Format format;

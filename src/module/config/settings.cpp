@@ -14,6 +14,7 @@
 #include "module/replication/tls_socket.hpp"
 #include "runtime/replace_file.hpp"
 #include "runtime/state_file.hpp"
+#include "seal/digest.hpp"
 #include "sentinel/settings.hpp"
 
 namespace vswim::module {
@@ -77,6 +78,18 @@ sentinel::User sentinel_user(const Api& api, std::string_view name) {
   return result;
 }
 
+// This is false where the outcome is not known: for a user without any password, which another module may authenticate, and where
+// certificates stand for users.
+bool refuses_own_replication_login(const Api& api, const ServerSettings& server) {
+  const auto name = server.text("primaryuser"), password = server.text("primaryauth");
+  const auto user = sentinel_user(api, name.empty() || password.empty() ? "default" : name);
+  if (user.needs_no_password)
+    return name.empty() && !password.empty();  // AUTH with one argument is an error then.
+  const auto by_certificate = server.text("tls-auth-clients-user");
+  if (user.password_hashes.empty() || (!by_certificate.empty() && by_certificate != "off")) return false;
+  return std::ranges::count(user.password_hashes, seal::sha256_hex(password)) == 0;
+}
+
 std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all, const Log& log) {
   const auto& own = all.own;
   if (own.sentinel_port == 0 && own.sentinel_reconfig_script.empty()) return nullptr;
@@ -106,7 +119,7 @@ void Settings::read_server() {
   server_ = ServerSettings::read(api_, ctx_);
   if (server_.text("dir") != directory) keep_state_in_reach(directory);
   keep_backlog();
-  read_sentinel_users();
+  read_users();
 }
 
 core::Settings Settings::for_core() const {
@@ -135,7 +148,10 @@ core::Settings Settings::for_core() const {
       static_cast<std::uint64_t>(std::max(by_server, own.sync_shortage_refuses ? own.min_sync_replicas : 0));
   settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
   settings.warnings = warnings_;
-  for (auto& warning : server_setting_warnings(own, server_)) settings.warnings.push_back(std::move(warning));
+  if (replication_login_fails_)
+    settings.warnings.emplace_back(
+        "this server would refuse its own primaryauth (masterauth), so it may be unable to log in as a "
+        "replica");
   if (seed_lookup_) {
     settings.seeds = seed_lookup_->servers;
     if (!seed_lookup_->failures.empty())
@@ -181,6 +197,16 @@ std::string Settings::dump_path() const {
   return std::filesystem::path(server_.text("dir")) / server_.text("dbfilename");
 }
 
+// The server runs its event loop in a script only after busy-reply-threshold, and never if that is 0. Until then the script cannot be
+// told from a hang.
+Duration Settings::script_silence() const {
+  constexpr Duration without_threshold = seconds(30);  // Sentinel's default for down-after-milliseconds
+  const auto threshold = server_.number("busy-reply-threshold", 0);
+  if (own.slow_script_failover || (threshold != 0 && threshold < own.core_stall_limit_ms)) return {};
+  constexpr std::int64_t year_ms = 365LL * 24 * 3'600'000;  // The setting may be too large for a Duration.
+  return threshold == 0 ? without_threshold : milliseconds(std::min(threshold, year_ms));
+}
+
 // CONFIG SET dir: the state stays where it is, for a start from either folder.
 void Settings::keep_state_in_reach(const std::string& former_directory) const {
   const std::string directory(server_.text("dir"));
@@ -193,10 +219,12 @@ std::string Settings::configuration_path() const {
   return std::string(info_field(server.text(), "config_file"));
 }
 
-bool Settings::read_sentinel_users() {
+bool Settings::read_users() {
   sentinel::Users users;
   for (const auto name : split_words(own.sentinel_users)) users.emplace(name, sentinel_user(api_, name));
-  return std::exchange(sentinel_users_, users) != users;
+  const bool fails = refuses_own_replication_login(api_, server_);
+  const bool login_changed = std::exchange(replication_login_fails_, fails) != fails;
+  return std::exchange(sentinel_users_, users) != users || login_changed;
 }
 
 void Settings::check_configuration() {

@@ -35,14 +35,17 @@ class Settings {
   Address announced_bus() const;  // ip unset: as it is reached
   std::string state_file() const;
   std::string dump_path() const;
+  Duration script_silence() const;  // for Situation
 
   void check_configuration();  // It logs warnings, and keeps them for SWIM.STATUS.
   // Returns whether that changes what for_core() gives.
   bool set_seed_lookup(const std::optional<runtime::SeedLookup>& lookup) {
     return std::exchange(seed_lookup_, lookup) != lookup;
   }
-  // Returns whether that changes what for_node() gives. Other modules may change users unseen, so this asks the server.
-  bool read_sentinel_users();
+  // Returns whether that changes what for_core() or for_node() gives. Other modules may change users unseen, so this asks the server.
+  bool read_users();
+  // The servers of a shard are configured alike, so a login that this one would refuse does not work at the others either.
+  bool replication_login_fails() const { return replication_login_fails_; }
   const sentinel::Users& sentinel_users() const { return sentinel_users_; }
 
   // Replicas start to sync at once, unless the user has chosen a delay.
@@ -63,6 +66,7 @@ class Settings {
   std::vector<std::string> warnings_;
   std::optional<runtime::SeedLookup> seed_lookup_;
   sentinel::Users sentinel_users_;
+  bool replication_login_fails_ = false;
   bool chose_sync_delay_ = false;  // not the user
 };
 

@@ -60,21 +60,4 @@ std::vector<std::string> configuration_warnings(const OwnSettings& own, std::str
   return warnings;
 }
 
-std::vector<std::string> server_setting_warnings(const OwnSettings& own, const ServerSettings& server) {
-  std::vector<std::string> warnings;
-  // The servers of a shard are configured alike, so a password that this one would refuse does not work at the others either.
-  const auto required = server.text("requirepass");
-  if (!required.empty() && server.text("primaryuser").empty() && server.text("primaryauth") != required)
-    warnings.emplace_back(
-        "primaryauth (masterauth) differs from requirepass, so replicas cannot log in after a failover or a "
-        "restart");
-  // Until that threshold, a script cannot be told from a server that hangs.
-  const auto threshold = server.number("busy-reply-threshold", 0);
-  if (!own.slow_script_failover && (threshold == 0 || threshold >= own.core_stall_limit_ms))
-    warnings.emplace_back(
-        "busy-reply-threshold (lua-time-limit) is 0 or not below swim.core-stall-limit-ms, so a script that "
-        "runs for longer than that limit causes a failover");
-  return warnings;
-}
-
 }  // namespace vswim::module

@@ -7,14 +7,11 @@
 #include <vector>
 
 #include "module/config/arguments.hpp"
-#include "module/config/server_settings.hpp"
 
 namespace vswim::module {
 
 // Each is a sentence without its full stop, and none contains a password. `file`: the text of the configuration file.
 std::vector<std::string> configuration_warnings(const OwnSettings& own, std::string_view file,
                                                 std::uint16_t client_port, std::uint16_t bus_port);
-// These can come and go with CONFIG SET.
-std::vector<std::string> server_setting_warnings(const OwnSettings& own, const ServerSettings& server);
 
 }  // namespace vswim::module

@@ -23,6 +23,13 @@ unsigned checks_of_late(const Command& command, unsigned checks) {
   return writes ? (checks & ~(Checks::write | Checks::deny_oom)) | Checks::may_replicate : checks;
 }
 
+// A script in a transaction runs at EXEC.
+bool may_run_script(const Command& command, ClientState& client) {
+  if (command.special == Special::multi) client.sent_script_since_multi = false;
+  client.sent_script_since_multi |= command.script;
+  return command.script || (command.special == Special::exec && client.sent_script_since_multi);
+}
+
 }  // namespace
 
 Filter::Filter(const Api& server, Ctx* context, const CommandTable& commands, ClientTable& clients,
@@ -52,6 +59,8 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   if (!command && OrderNames::is_internal(arguments[0])) return on_own_name(arguments, client);
   if (!client) return on_nobodys_command(id, command, arguments);
   if (situation.counting_usage && calls_ == 0) hooks.before(id);
+  if (situation.script_silence != Duration{} && command && may_run_script(*command, *client))
+    announce_script();
 
   static const Command unknown;
   const Call call{arguments, command ? *command : unknown, *client, std::exchange(client->asking, false),

@@ -41,6 +41,7 @@ class Filter {
     std::function<void(std::uint64_t client)> forget_transaction;  // nothing of it will run
     std::function<bool(std::string_view)> arrives;                 // this key
     std::function<bool()> is_handing_over;  // before a shutdown, of which the server knows nothing yet
+    std::function<void()> script_may_begin;
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
@@ -82,6 +83,9 @@ class Filter {
   // A command of `client` is about to run that did not come this way; the fence has to know when it needs
   // ownership, which was there at `owned_at` (else never).
   void runs_now(std::uint64_t client, Instant owned_at, bool asking);
+  void announce_script() const {
+    if (situation.script_silence != Duration{}) hooks.script_may_begin();
+  }
   bool is_paused() const { return api.writes_are_paused(); }
   // Whether it is answered when no failover can lose what it is told (confirmations.hpp). Asked when its command runs:
   // who was held by a replica may be answered by a primary.

@@ -25,7 +25,9 @@ struct Situation {              // kept up to date by the host
   bool counting_usage = false;  // of slots: somebody looks at a client before each of its commands
   bool exporting = false;       // slots are being copied to another shard
   bool confirms = false;        // whoever has not chosen is answered when no failover can lose it
-  std::string debug, modules;   // enable-debug-command, enable-module-command: yes, local or no
+  // A script may keep the main thread silent for this long, which would pass for a hang. Zero if it would not.
+  Duration script_silence{};
+  std::string debug, modules;  // enable-debug-command, enable-module-command: yes, local or no
 };
 
 struct Verdict {

@@ -319,7 +319,7 @@ core::EngineReport Engine::report(Instant now) {
   if (loading_) {
     next_refusal_ = now;
   } else if (now >= next_refusal_ || info.is_replica != refusal_of_replica_) {
-    refusal_ = info.is_replica ? refusals_.of_replica() : refusals_.of_primary(now, info.replicas);
+    refusal_ = info.is_replica ? refusals_.of_replica(now) : refusals_.of_primary(now, info.replicas);
     refusal_of_replica_ = info.is_replica;
     next_refusal_ = now + refusal_interval;
     if (refusal_ != "MISCONF" || info.is_replica) tolerate_disk_errors(refusal_ == "MISCONF");

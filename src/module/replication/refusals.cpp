@@ -1,6 +1,9 @@
 #include "module/replication/refusals.hpp"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <filesystem>
 #include <string_view>
 #include <utility>
 
@@ -33,9 +36,31 @@ std::string Refusals::of_primary(Instant now, std::uint32_t replicas) {
 }
 
 // The server looks at its disk before it looks at its role. A replica takes in more than its maxmemory.
-std::string Refusals::of_replica() const {
+std::string Refusals::of_replica(Instant now) {
   if (of_small_write() == "MISCONF") return "MISCONF";
-  return api_.GetUsedMemoryRatio() > 1 && !could_evict() ? "OOM" : "";
+  if (api_.GetUsedMemoryRatio() > 1 && !could_evict()) return "OOM";
+  if (now >= next_disk_check_) {
+    disk_is_full_ = next_save_would_fail();
+    next_disk_check_ = now + seconds(1);
+  }
+  return disk_is_full_ ? "NOSPACE" : "";
+}
+
+// A new dump is written beside the old one. The server's working directory is its `dir`.
+bool Refusals::next_save_would_fail() const {
+  constexpr std::uintmax_t least_room = 64 << 10;
+  const auto setting = [&](const char* name) { return BriefSetting(api_, ctx_, name).value(); };
+  const bool saves = !setting("save").empty() && setting("stop-writes-on-bgsave-error") == "yes";
+  if (!saves && (api_.GetContextFlags(ctx_) & context_flag::append_only) == 0) return false;
+  std::error_code error;
+  const auto space = std::filesystem::space(".", error);
+  if (error || space.capacity == 0) return false;  // Some file systems do not tell their size.
+  const auto room = ::geteuid() == 0 ? space.free : space.available;
+  if (room < least_room) return true;
+  // A save that is under way has already taken part of the room that it needs.
+  if (!saves || info_number(api_, ctx_, "persistence", "rdb_bgsave_in_progress") != 0) return false;
+  const auto dump = std::filesystem::file_size(setting("dbfilename"), error);
+  return !error && room < dump;
 }
 
 bool Refusals::could_evict() const {
