@@ -72,9 +72,9 @@ if(VSWIM_MUTATIONS)
   vswim_pytest(scenario_claims "scenarios;mutations" tests/simulator/test_scenarios.py::test_scenario_fails_without_its_rules)
   vswim_test(mutations mutations ${PROJECT_SOURCE_DIR}/tools/mutations --limit 1800)
   # For tools/mutations: all of unit_core would take minutes to compile.
-  vswim_program(unit_taking ${PROJECT_SOURCE_DIR}/tests/unit/core/test_outside_model.cpp
+  vswim_program(unit_cutover ${PROJECT_SOURCE_DIR}/tests/unit/core/test_cutover_model.cpp
                 ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
-  add_dependencies(label_mutations simulate unit_taking)
+  add_dependencies(label_mutations simulate unit_cutover)
 endif()
 
 foreach(folder fuzz model host compat)

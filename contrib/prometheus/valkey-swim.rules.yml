@@ -64,6 +64,16 @@ groups:
             It does not get its primary's writes. A first sync of much data may take longer than this alert waits. SWIM.STATUS at any
             node says what to do if it begins again and again; else the replica's log says what is wrong.
 
+      - alert: ValkeyStandbyLags
+        expr: valkey_swim_follow_lag_seconds > 10
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copy on {{ $labels.node }} is {{ $value }} s old"
+          description: >-
+            It follows another cluster, whose newer writes a forced promotion would lose. SWIM.FOLLOW at any server of the standby
+            says what is wrong.
+
       - alert: ValkeyLeaseLapses
         expr: increase(valkey_swim_lease_lapses_total[10m]) > 2.5 or increase(valkey_swim_fences_total[10m]) > 0.5
         labels: {severity: warning}

@@ -66,6 +66,17 @@ tests:
         eval_time: 14m
         exp_samples: [{labels: '{alertname="ValkeyNodeHalfReached", protocol="udp"}', value: 1}]
 
+  - name: a standby loses touch with its source
+    interval: 15s
+    input_series:
+      - {series: 'valkey_swim_up{node="n"}', values: '1x20'}
+      - {series: 'valkey_swim_follow_lag_seconds{node="n"}', values: '0.1x4 15+15x15'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 1m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="ValkeyStandbyLags"}', value: 1}]
+
   - name: the exporter has gone
     interval: 15s
     input_series: [{series: 'valkey_swim_up{node="n"}', values: '1x4 stale'}]

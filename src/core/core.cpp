@@ -46,7 +46,7 @@ void rebuild(Machine& m) {
   const bool replica = m.is_replica_role() && m.engine.report.is_replica;
   build_routing(m.table, m.view, m.log, m.settings,
                 {m.primary_here, replica, m.is_replica_role(), m.claims.yielding, m.lingering.handed,
-                 m.lingering.deleted, m.now - m.settings.lease_ttl, outside_routes(m), m.takeovers.unheard});
+                 m.lingering.deleted, m.now - m.settings.lease_ttl, cutover::routes(m), m.takeovers.unheard});
   m.table.slotless = is_slotless(m);
   m.table.lacks_data = m.lacks_data() && !m.engine.report.loading;
   m.table.hands_over = m.set.heir && !m.set.aborted;
@@ -109,7 +109,7 @@ void step(Machine& m) {
   step_replica_links(m);
   step_in_sync(m);
   note_missed_writes(m);
-  step_outside(m);
+  cutover::step(m);
   if (flushes_wait(m) != m.table.flushes_wait) m.dirty = true;
   if (m.dirty) rebuild(m);
   publish_registers(m);
@@ -269,9 +269,9 @@ void Core::on_feed(Instant now, const FeedReport& feed) {
   advance(*state_);
 }
 
-void Core::on_outside(Instant now, const OutsideAnswer& answer) {
+void Core::on_response(Instant now, const ServerResponse& response) {
   state_->begin(now);
-  on_outside_answer(*state_, answer);
+  cutover::on_response(*state_, response);
   advance(*state_);
 }
 

@@ -16,9 +16,9 @@
 #include "contract/types.hpp"
 #include "core/commands/reply.hpp"
 #include "core/engine.hpp"
-#include "core/outside/questions.hpp"
 #include "core/routing/routing_table.hpp"
 #include "core/slots/moving_keys.hpp"
+#include "core/source/requests.hpp"
 
 namespace vswim::core {
 
@@ -61,6 +61,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   std::int64_t shards = 0, replicas = 1;
   bool rebalance = false;             // and as many shards as its servers are enough for
   std::vector<ServerAddress> follow;  // servers of another cluster, whose place this one is to take
+  std::string cluster_name;           // Followers with another one belong to another standby.
   bool advises_witnesses = true;      // tells the provider who had better not be one
   bool slots = true;                  // false: clients know nothing of them (set/set.hpp)
   bool arbiter = false;               // it never takes data
@@ -95,8 +96,8 @@ struct Output {
   std::vector<EngineAction> actions;
   std::vector<CommandReply> replies;
   std::vector<Note> notes;
-  std::vector<OutsideQuestion> questions;  // each is answered, by on_outside
-  bool graceful_end_done = false;          // answer to begin_graceful_end
+  std::vector<ServerRequest> requests;  // Each gets a response, by on_response.
+  bool graceful_end_done = false;       // answer to begin_graceful_end
   // An EngineReport is wanted as soon as the actions above are carried out: a hand-over waits for it.
   bool report_wanted = false;
 };
@@ -127,7 +128,7 @@ class Core {
   std::optional<std::size_t> in_sync_replicas() const;
   std::size_t outside_followers(std::uint64_t offset) const;
   bool keeps_confirmed() const;  // all of it is here, so that this node may become primary
-  void on_outside(Instant now, const OutsideAnswer& answer);
+  void on_response(Instant now, const ServerResponse& response);
   std::string awaited_replicas() const;  // whose word is missing, by address
   // What CLUSTER INFO shows of those who wait for that.
   void show_confirmations(const ConfirmationFigures* figures);

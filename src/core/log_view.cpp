@@ -63,7 +63,8 @@ bool LogView::apply(const contract::ShardLogUpdated& update) {
     went_on_empty_.reset();
     served_ = {};
     moving_keys_.reset();
-    outside_.reset();
+    cutover_.reset();
+    source_.reset();
     primaryship_.reset();
     slots_.clear();
     fresh_.reset();
@@ -109,11 +110,16 @@ bool LogView::apply_register(const contract::Register& reg) {
     if (keys) moving_keys_ = {*keys, reg.revision};
     return keys || !reg.value;
   }
-  if (reg.key == outside_key) {
-    outside_.reset();
-    const auto record = reg.value ? parse_outside(*reg.value) : std::nullopt;
-    if (record) outside_ = {*record, reg.revision};
+  if (reg.key == cutover::CutoverRecord::key) {
+    cutover_.reset();
+    const auto record = reg.value ? cutover::parse_cutover_record(*reg.value) : std::nullopt;
+    if (record) cutover_ = {*record, reg.revision};
     return record || !reg.value;
+  }
+  if (reg.key == cutover::SourceRecord::key) {
+    source_.reset();
+    if (reg.value) source_ = {cutover::parse_source_record(*reg.value), reg.revision};
+    return true;
   }
   if (const auto job = export_job(reg.key)) return apply_migration(exports_, *job, reg, parse_export);
   if (const auto job = import_job(reg.key)) return apply_migration(imports_, *job, reg, parse_import);

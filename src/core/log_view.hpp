@@ -15,11 +15,11 @@
 
 #include "base/ids.hpp"
 #include "contract/types.hpp"
+#include "core/cutover/records.hpp"
 #include "core/data/data_version.hpp"
 #include "core/failover/in_sync.hpp"
 #include "core/formation/word.hpp"
 #include "core/migration/migration_messages.hpp"
-#include "core/outside/record.hpp"
 #include "core/slots/moving_keys.hpp"
 #include "core/slots/slot_table.hpp"
 
@@ -88,7 +88,8 @@ class LogView {
   // Which keys MIGRATE moved last, or was about to (slots/moving_keys.hpp).
   const std::optional<Logged<MovingKeys>>& moving_keys() const { return moving_keys_; }
   // Slots that come, or came, from a primary of another cluster.
-  const std::optional<Logged<OutsideRecord>>& outside() const { return outside_; }
+  const std::optional<Logged<cutover::CutoverRecord>>& cutover() const { return cutover_; }
+  const std::optional<Logged<cutover::SourceRecord>>& source() const { return source_; }
   bool is_settled(const contract::Revision& revision) const;
   // What a write of this register must expect; absent when it does not exist.
   std::optional<contract::Revision> revision(const std::string& key) const;
@@ -113,7 +114,8 @@ class LogView {
   std::optional<Logged<FormationWord>> formation_;
   std::optional<Logged<InSyncList>> in_sync_;
   std::optional<Logged<MovingKeys>> moving_keys_;
-  std::optional<Logged<OutsideRecord>> outside_;
+  std::optional<Logged<cutover::CutoverRecord>> cutover_;
+  std::optional<Logged<cutover::SourceRecord>> source_;
   std::optional<Primaryship> primaryship_;
   SlotTable slots_;
   std::optional<ShardId> last_taker_;

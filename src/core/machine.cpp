@@ -3,12 +3,19 @@
 #include <algorithm>
 
 #include "base/mutation.hpp"
+#include "core/cutover/state.hpp"
 #include "core/routing/endpoints.hpp"
 
 namespace vswim::core {
 
 Machine::Machine(const Settings& s, const SlotKeyCounts& c, Instant start, Rng r)
-    : rng(r), started(start), now(start), settings(s), counts(c), next_second(start) {}
+    : rng(r),
+      started(start),
+      now(start),
+      settings(s),
+      counts(c),
+      next_second(start),
+      cutover(std::make_unique<cutover::State>()) {}
 
 Machine::~Machine() = default;
 

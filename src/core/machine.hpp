@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,6 +18,7 @@
 #include "core/cluster_view.hpp"
 #include "core/core.hpp"
 #include "core/core_messages.hpp"
+#include "core/cutover/cutover.hpp"
 #include "core/data/data_copy.hpp"
 #include "core/failover/failover_state.hpp"
 #include "core/failover/in_sync.hpp"
@@ -24,7 +26,6 @@
 #include "core/formation/formation.hpp"
 #include "core/log_view.hpp"
 #include "core/migration/migrations.hpp"
-#include "core/outside/outside.hpp"
 #include "core/replica_links.hpp"
 #include "core/routing/routing.hpp"
 #include "core/services/offsets.hpp"
@@ -164,7 +165,7 @@ struct Machine : ShardLife {
   EndState end;                                            // graceful_end.cpp
   Instant bootstrap_at{};                                  // proc_failover.cpp
   OwnMoveState own_move;                                   // proc_own_move.cpp
-  OutsideState outside;                                    // outside/
+  const std::unique_ptr<cutover::State> cutover;           // cutover/
   SlotSet taken_slots;              // proc_takeover.cpp: on the way into a shard of this node's own
   Takeovers takeovers;              // proc_takeover.cpp, proc_substitute.cpp
   std::uint64_t dropped_bytes = 0;  // discarded_writes.cpp
@@ -277,6 +278,7 @@ void linger_deleted(Machine& m, const SlotSet& slots);                       // 
 void linger_handed(Machine& m, const SlotSet& slots, const ShardId& taker);  // whom clients are sent to
 void forget_handed(Machine& m);
 void end_lingering(Machine& m);
+void cut_lingering_short(Machine& m);  // No other shard is going to take the slots.
 
 // ---- proc_take_slot.cpp: on the side that takes ----
 void take_slot(Machine& m, Take take);

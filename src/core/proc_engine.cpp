@@ -74,7 +74,7 @@ void note_absence(Machine& m) {
   const auto& named = m.log.primaryship();
   if (!named) return;
   const auto* followed = std::get_if<Follow>(&e.last_role);
-  const bool follows = (followed != nullptr && followed->primary == named->node) || follows_outside(m);
+  const bool follows = (followed != nullptr && followed->primary == named->node) || cutover::is_follower(m);
   if (e.named != named->node) m.copy.on_primary_named(m.now);
   e.named = named->node;
   if (m.primary_here || (m.copy.is_current() && follows))
@@ -130,7 +130,7 @@ void follow(Machine& m, const NodeId& primary) {
 }
 
 // A primary of another cluster, until that one's slots are here.
-void follow_outside(Machine& m, const ServerAddress& primary) {
+void follow_source(Machine& m, const ServerAddress& primary) {
   const auto* last = std::get_if<Follow>(&m.engine.last_role);
   const bool same =
       last != nullptr && last->primary.is_nil() && last->host == primary.host && last->port == primary.port;
@@ -187,12 +187,12 @@ void update_rights(Machine& m) {
   bool may_serve = false;
   if (m.leased() && m.end.phase != EndState::Phase::done) {
     if (m.log.take_up(m.view.self())) m.dirty = true;
-    may_serve = m.log.primary_right() && m.restart.open && !ending && !has_stale_state_file(m);
+    may_serve = m.log.primary_right() && m.restart.open && !ending && !cutover::has_stale_state_file(m);
     m.wake_at(m.lease.until);
   }
-  const bool outside = may_serve && follows_outside(m);
-  if (may_serve && m.engine.report.is_replica && (!outside || m.outside.taking.has_all())) promote(m);
-  const bool now_primary = may_serve && !m.engine.report.is_replica && !outside;
+  const bool follows = may_serve && cutover::is_follower(m);
+  if (may_serve && m.engine.report.is_replica && (!follows || cutover::has_final_copy(m))) promote(m);
+  const bool now_primary = may_serve && !m.engine.report.is_replica && !follows;
   if (now_primary && !m.primary_here) take_up_primaryship(m);
   const bool changed = now_primary != m.primary_here;
   m.primary_here = now_primary;
@@ -259,11 +259,12 @@ void finish_leaving(Machine& m) {
 void enforce_role(Machine& m) {
   if (m.end.phase != EndState::Phase::idle) return;
   // The server would cut off who waits for REPLICATE's answer as soon as it becomes a replica.
-  if (!m.engine.report.is_replica && client_waits_for_move(m)) return;
+  if (!m.engine.report.is_replica && (client_waits_for_move(m) || cutover::client_waits_for_demotion(m)))
+    return;
   if (m.is_replica_role()) return follow(m, m.log.primaryship()->node);
-  const auto primary = outside_primary(m);
+  const auto primary = cutover::primary_to_follow(m);
   if (!primary) return;
-  if (may_connect_to_source(m)) return follow_outside(m, *primary);
+  if (cutover::may_connect_to_source(m)) return follow_source(m, *primary);
   detach(m, "the source has to be examined before this server syncs with it");
 }
 

@@ -71,7 +71,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   info.compares_versions = true;
   info.loads_files = is_loading_files(m);
   if (m.primary_here) info.origin = m.engine.report.origin;
-  info.resumed = m.primary_here && resumed_from_file(m);
+  info.resumed = m.primary_here && cutover::resumed_from_file(m);
   info.deaf = status::is_deaf(m);
   desired[key_text(NodeInfoKey{self})] = node_info_text(info);
   if (!m.primary_here) return desired;
@@ -106,8 +106,8 @@ void publish_registers(Machine& m) {
     const auto* present = m.view.global().value(key);
     if (present == nullptr || *present != value) batch.push_back({key, value, m.view.global().revision(key)});
   }
+  if (m.primary_here || cutover::is_settled_without_slots(m)) add_changed_slots(m, batch);
   if (m.primary_here) {
-    add_changed_slots(m, batch);
     delete_others(m, m.view.own_shard(), batch, [&](const std::string& key, std::string_view name) {
       return name.starts_with(shard_slots_name) || desired.contains(key);
     });

@@ -27,8 +27,7 @@ void on_core_message(Machine& m, const contract::ReceivedFromCore& received) {
     return on_migration_message(m, received.from, *message);
   if (const auto message = status::decode_status(received.bytes))
     return status::on_message(m, received.from, *message);
-  if (const auto message = decode_outside(received.bytes))
-    return on_outside_message(m, received.from, *message);
+  if (cutover::on_message(m, received)) return;
   const auto message = decode(received.bytes);
   if (!message) {
     ++m.refused_messages;

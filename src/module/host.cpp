@@ -248,7 +248,7 @@ void Host::feed_core(Instant now) {
   });
   const auto answers = outside_.take_answers();
   if ((report_wanted_ || fresh || !answers.empty()) && actions_.empty()) report_engine(now);
-  for (const auto& answer : answers) core_.on_outside(now, answer);
+  for (const auto& answer : answers) core_.on_response(now, answer);
   for (const contract::Event& event : events) {
     if (security_.keyrings().on_event(event)) continue;
     publications_.hear(event);
@@ -281,7 +281,7 @@ void Host::pump() {
   }
   for (const Note& note : output.notes) log_.write(note);
   for (core::CommandReply& reply : output.replies) cluster_.answered(std::move(reply));
-  if (!output.questions.empty()) ask_outside(std::move(output.questions));
+  if (!output.requests.empty()) ask_outside(std::move(output.requests));
   const Instant now = runtime::instant_now();
   for (core::EngineAction& action : output.actions) {
     if (const auto* listing = std::get_if<core::ListKeys>(&action)) {

@@ -127,7 +127,7 @@ class Host {
   // For this CLUSTER command, which has to see what was done just before it.
   void bring_up_to_date(std::string_view cluster_command);
   void hold_migrations(std::optional<bool> pause, std::optional<bool> failover);
-  void ask_outside(std::vector<core::OutsideQuestion> questions);
+  void ask_outside(std::vector<core::ServerRequest> questions);
   void reset_statistics();
   std::string other_databases() const;  // how many keys are in which, above 0; empty: none
   // MIGRATE (commands/migrate_command.hpp)

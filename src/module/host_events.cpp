@@ -28,13 +28,13 @@ void Host::apply_settings(Instant now) {
   security_.apply_peer_policy();
 }
 
-void Host::ask_outside(std::vector<core::OutsideQuestion> questions) {
+void Host::ask_outside(std::vector<core::ServerRequest> questions) {
   const ServerSettings& server = settings_.server();
   const OutsideClient::Credentials as_replica{std::string(server.text("primaryuser")),
                                               std::string(server.text("primaryauth")),
                                               TlsSettings::of_replicas(server)};
   for (auto& question : questions) {
-    if (question.here) {
+    if (question.lane == core::ServerRequest::Lane::local) {
       outside_.answered(answer_here(api_, ctx_, question));
     } else {
       outside_.ask(std::move(question), as_replica);

@@ -60,10 +60,15 @@ Surroundings Cluster::surroundings() {
   around.oracle = &oracle_;
   around.deliver_engine = [this](NodeIndex to, NodeIndex from, const EngineMessage& message) {
     if (to < nodes_.size()) nodes_[to]->on_engine_message(from, message);
+    if (to >= nodes_.size() && others_.deliver) others_.deliver(to, from, message);
   };
-  around.client_host = [this](const std::string& host, std::uint16_t) -> std::optional<NodeIndex> {
+  around.client_host = [this](const std::string& host, std::uint16_t port) -> std::optional<NodeIndex> {
+    if (const auto other = others_.find ? others_.find({host, port}) : std::nullopt) return other;
     const auto address = Address::parse(host, bus_port);
     return address ? network_->host_at(*address) : std::nullopt;
+  };
+  around.request = [this](NodeIndex from, const core::ServerRequest& request) {
+    others_.request(from, request);
   };
   around.crash = [this](NodeIndex node) { crash(node); };
   around.seals = [this](NodeIndex node) {
@@ -116,7 +121,7 @@ std::int64_t Cluster::rate_error_of(NodeIndex index) {
   return static_cast<std::int64_t>(rng_.below(2 * static_cast<std::uint64_t>(most) + 1)) - most;
 }
 
-NodeIndex Cluster::add_node() {
+NodeIndex Cluster::add_node(std::optional<EngineImage> dump) {
   NodeConfig config;
   config.index = static_cast<NodeIndex>(nodes_.size());
   config.bus = bus_address(addresses_given_++);
@@ -131,10 +136,12 @@ NodeIndex Cluster::add_node() {
   config.confirms = settings_.confirms;
   config.persistence = settings_.persistence;
   config.slots = settings_.slots;
+  config.follow = others_.followed;
   config.needs_replica = settings_.needs_replica;
   for (std::uint32_t seed = 0; seed < settings_.seeds; ++seed) config.seeds.push_back(bus_address(seed));
   nodes_.push_back(std::make_unique<Node>(config, surroundings(), Rng(rng_.next())));
   StartOptions options;
+  options.dump = std::move(dump);
   options.rate_error_ppm = rate_error_of(config.index);
   nodes_.back()->start(options);
   return config.index;

@@ -49,7 +49,7 @@ class Cluster {
   Cluster& operator=(const Cluster&) = delete;
 
   // ---- nodes
-  NodeIndex add_node();  // a fresh one, started
+  NodeIndex add_node(std::optional<EngineImage> dump = {});  // a fresh one, started
   void crash(NodeIndex node);
   void restart(NodeIndex node, StartOptions options = {});  // its clock error is drawn anew
   void wipe_disk(NodeIndex node);                           // of a dead node
@@ -75,6 +75,14 @@ class Cluster {
   void heal();
   void garbage(NodeIndex to, std::size_t datagrams);
   Network& network() { return *network_; }
+  // The servers of another cluster, which the nodes that are added later follow.
+  struct OtherServers {
+    std::vector<core::ServerAddress> followed;
+    std::function<std::optional<NodeIndex>(const core::ServerAddress&)> find;
+    std::function<void(NodeIndex to, NodeIndex from, const EngineMessage&)> deliver;
+    std::function<void(NodeIndex from, const core::ServerRequest&)> request;
+  };
+  void connect(OtherServers others) { others_ = std::move(others); }
 
   // A primary begins to serve while another node leads its log and keeps the book of its lease.
   void on_serves_by_others(std::function<void(NodeIndex)> told) { serves_by_others_ = std::move(told); }
@@ -122,6 +130,7 @@ class Cluster {
   Tracer tracer_;
   std::function<void(NodeIndex)> seals_, serves_by_others_;
   Installed installs_;
+  OtherServers others_;
   std::unique_ptr<Network> network_;
   std::vector<std::unique_ptr<Node>> nodes_;
   std::map<NodeIndex, std::int64_t> fixed_clocks_;

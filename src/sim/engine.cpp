@@ -148,9 +148,8 @@ void Engine::follow(WorldTime now, const core::Follow& action) {
   if (role_ == EngineRole::primary ? gave_ : !followed_) synced_ = handed_over_;
   handed_over_ = false;
   gave_ = false;
-  role_ = EngineRole::replica;
+  if (std::exchange(role_, EngineRole::replica) == EngineRole::primary) replicas_.clear();
   followed_ = action;
-  replicas_.clear();
   drop_link(now);
 }
 
@@ -171,6 +170,18 @@ void Engine::promote() {
   ++session_;
   gave_ = false;
   begin_history();
+  disconnect_replicas();
+}
+
+// A replica has replicas only while it follows another cluster.
+void Engine::disconnect_replicas() {
+  for (const auto& [replica, fed] : std::exchange(replicas_, {}))
+    outgoing_.push_back({replica, "", 0, SyncRefused{fed.session}});
+}
+
+void Engine::feed_last_write() {
+  for (const auto& [replica, fed] : replicas_)
+    outgoing_.push_back({replica, "", 0, StreamWrite{fed.session, backlog_.back()}});
 }
 
 // What a primary gives belongs to a history of its own from here on: what it loaded or took over may have
@@ -223,17 +234,14 @@ void Engine::set_key(const std::string& key, const std::optional<std::string>& v
 
 void Engine::replicate(const std::string& key, std::optional<std::string> value, std::uint32_t size) {
   take({offset_, size, key, std::move(value)});
-  for (const auto& [replica, fed] : replicas_) {
-    outgoing_.push_back({replica, "", 0, StreamWrite{fed.session, backlog_.back()}});
-  }
+  feed_last_write();
 }
 
 void Engine::ask_replicas() {
   constexpr std::uint32_t question_size = 37;
   if (role_ != EngineRole::primary || replicas_.empty()) return;
   take({offset_, question_size, "", std::nullopt, true});
-  for (const auto& [replica, fed] : replicas_)
-    outgoing_.push_back({replica, "", 0, StreamWrite{fed.session, backlog_.back()}});
+  feed_last_write();
 }
 
 core::FeedReport Engine::feed() const {
@@ -281,7 +289,7 @@ bool Engine::can_continue(const SyncRequest& request) const {
 }
 
 void Engine::answer_sync(NodeIndex from, const SyncRequest& request) {
-  begin_history();
+  if (role_ == EngineRole::primary) begin_history();
   replicas_[from] = {request.session, {request.host, request.port, 0}};
   if (can_continue(request)) {
     SyncPartial answer{request.session, history_, {}};
@@ -297,15 +305,18 @@ void Engine::answer_sync(NodeIndex from, const SyncRequest& request) {
 void Engine::on_message(WorldTime now, NodeIndex from, const EngineMessage& message, bool may_feed) {
   std::visit(Overloaded{
                  [&](const SyncRequest& request) {
-                   if (role_ == EngineRole::primary && may_feed && now >= loading_until_) {
+                   if ((role_ == EngineRole::primary || link_up_) && may_feed && now >= loading_until_) {
                      answer_sync(from, request);
                    } else {
                      outgoing_.push_back({from, "", 0, SyncRefused{request.session}});
                    }
                  },
-                 [](const SyncRefused&) {},
+                 [&](const SyncRefused& refused) {
+                   if (link_up_ && refused.session == session_) drop_link(now);
+                 },
                  [&](const SyncPartial& partial) {
                    if (role_ != EngineRole::replica || partial.session != session_) return;
+                   if (partial.history != history_) disconnect_replicas();
                    rename_history(partial.history);
                    link_up_ = synced_ = true;
                    link_heard_ = now;
@@ -345,6 +356,7 @@ void Engine::on_stream(WorldTime now, const StreamWrite& stream) {
   link_heard_ = now;
   if (!stream.write.key.empty()) set_key(stream.write.key, stream.write.value);
   take(stream.write);
+  feed_last_write();
   if (stream.write.wants_answer && followed_)
     outgoing_.push_back({std::nullopt, followed_->host, followed_->port, StreamAnswer{session_, offset_}});
 }
@@ -352,6 +364,7 @@ void Engine::on_stream(WorldTime now, const StreamWrite& stream) {
 void Engine::finish_full_sync(WorldTime now) {
   if (!data_.empty() && transfer_->data.empty()) ++syncs_.wiped;
   ++syncs_.full;
+  disconnect_replicas();
   if (persistence_ == Persistence::append_only) {
     before_rewrite_ = image();
     rewritten_at_ = now + milliseconds(static_cast<std::int64_t>(rng_.below(rewrite_ms_max)));

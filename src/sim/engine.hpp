@@ -59,6 +59,9 @@ class Engine {
   // A client's write that routing admitted; false when the engine itself is not writable.
   bool write(const std::string& key, std::optional<std::string> value);
   void ask_replicas();  // how far they are
+  void disconnect_replicas();
+  void begin_history();
+  const std::string& previous_history() const { return previous_history_; }
   core::FeedReport feed() const;
   std::vector<Outgoing> take_outgoing() { return std::exchange(outgoing_, {}); }
   struct Exported {
@@ -93,7 +96,7 @@ class Engine {
  private:
   void follow(WorldTime now, const core::Follow& action);
   void promote();
-  void begin_history();
+  void feed_last_write();
   void rename_history(std::string history);
   core::DataVersion version_at(std::uint64_t offset) const;
   void drop_link(WorldTime now);

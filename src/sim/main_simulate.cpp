@@ -11,6 +11,7 @@
 
 #include "base/mutation.hpp"
 #include "sim/checkers/invariants.hpp"
+#include "sim/cutover/cutover_run.hpp"
 #include "sim/main_jobs.hpp"
 #include "sim/main_swim.hpp"
 #include "sim/parse_number.hpp"
@@ -31,7 +32,8 @@ struct Options {
   sim::RunSettings run;
   double minutes = 2;
   std::string mutate, until;
-  bool json = false, trace = false, forming = false;
+  bool json = false, trace = false;
+  sim::RunResult (*world)(const sim::RunSettings&, sim::Cluster::Tracer) = sim::run_shard_seed;
 };
 
 int usage() {
@@ -48,6 +50,7 @@ int usage() {
       "  --returns-with-less   in every seed primaries come back with less than replicas that cannot say so\n"
       "  --losses 1|2          how many voters a shard may lose at once\n"
       "  --forming             fresh servers that form a cluster by themselves\n"
+      "  --cutover             fresh servers that follow another cluster, and take over from it\n"
       "  --confirmed           clients that want confirmed writes\n"
       "  --append-only         servers keep append-only files instead of dumps\n"
       "  --set                 two to five servers keep one data set without slots\n"
@@ -96,7 +99,9 @@ std::optional<Options> parse(int count, char** words) {
     } else if (word == "--trace") {
       options.trace = true;
     } else if (word == "--forming") {
-      options.forming = true;
+      options.world = sim::run_forming_seed;
+    } else if (word == "--cutover") {
+      options.world = sim::run_cutover_seed;
     } else if (word == "--confirmed") {
       options.run.confirms = true;
     } else if (word == "--returns-with-less") {
@@ -171,8 +176,7 @@ int main(int count, char** words) {
     auto settings = options->run;
     settings.seed = seed;
     const auto tracer = options->trace ? sim::Cluster::Tracer(print_trace) : sim::Cluster::Tracer{};
-    auto result =
-        options->forming ? sim::run_forming_seed(settings, tracer) : sim::run_shard_seed(settings, tracer);
+    auto result = options->world(settings, tracer);
     std::fflush(stdout);  // of the trace: workers end without it
     return result;
   };

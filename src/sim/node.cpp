@@ -55,6 +55,7 @@ bool Node::start(const StartOptions& options) {
   }
   if (options.damaged) violate("I14", "a damaged state file was believed");
   auto image = !options.with_data ? std::nullopt : options.exact_data ? at_death_ : saved_;
+  if (options.dump) image = options.dump;
   if (image && !options.exact_data) image->version.final = false;  // An append-only file was cut short.
   engine_ = std::make_unique<Engine>(std::move(image), now, Rng(rng_.next()), config_.persistence);
   if (options.loading) engine_->load_until(now + *options.loading);

@@ -46,6 +46,7 @@ struct NodeConfig {
   bool needs_replica = false;
   Persistence persistence = Persistence::dump;
   bool slots = true;  // If not, the server belongs to one data set.
+  std::vector<core::ServerAddress> follow;
 };
 
 struct Traps {                               // faults that wait for their moment
@@ -68,6 +69,7 @@ struct Surroundings {
   Oracle* oracle = nullptr;
   std::function<void(NodeIndex to, NodeIndex from, const EngineMessage&)> deliver_engine;
   std::function<std::optional<NodeIndex>(const std::string& host, std::uint16_t port)> client_host;
+  std::function<void(NodeIndex, const core::ServerRequest&)> request;
   std::function<void(NodeIndex)> crash;             // a sprung trap
   std::function<void(NodeIndex)> seals;             // a leader has begun a change of voters
   std::function<void(NodeIndex)> serves_by_others;  // a primary's lease is in another node's book
@@ -82,6 +84,7 @@ struct StartOptions {
   bool damaged = false;             // a record of the state file has rotted: the start has to be refused
   std::optional<Duration> loading;  // how long the engine loads its file; drawn if it is absent
   std::int64_t rate_error_ppm = 0;
+  std::optional<EngineImage> dump{};  // It has been put in the place of the server's own file.
 };
 
 class Node {
@@ -112,6 +115,7 @@ class Node {
   void on_parcel(const Parcel& parcel);
   void on_stream_failed(std::uint64_t sender_life, const Address& to);
   void on_engine_message(NodeIndex from, const EngineMessage& message);
+  void on_response(const core::ServerResponse& response);
   void pause_main(Duration duration);
   void pause_node_thread(Duration duration);
   void resume();

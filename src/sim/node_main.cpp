@@ -26,6 +26,7 @@ core::Settings core_settings(const NodeConfig& config) {
   settings.advises_witnesses = config.advises_witnesses;
   settings.slots = config.slots;
   settings.takes_wishes = !config.slots;  // A set gives its data only to servers that say so.
+  settings.follow = config.follow;
   settings.shards = config.shards;
   settings.replicas = config.replicas;
   settings.rebalance = config.rebalance;
@@ -187,6 +188,7 @@ void Node::drain_core(Instant) {
   auto output = core_->take_output();
   for (const auto& note : output.notes) trace("core: " + note.text);
   for (const auto& action : output.actions) apply(action);
+  for (const auto& request : output.requests) around_.request(config_.index, request);
   report_wanted_ |= output.report_wanted;
   may_end_ |= output.graceful_end_done;
   for (auto& operation : output.operations) {
@@ -304,7 +306,9 @@ void Node::drain_engine() {
     if (!to) continue;
     const bool sync = std::holds_alternative<SyncPartial>(outgoing.message) ||
                       std::holds_alternative<SyncFull>(outgoing.message);
-    if (sync) around_.oracle->on_sync_given(around_.scheduler->now(), core_seen(), *to);
+    // A replica gives syncs only as the follower of another cluster.
+    if (sync && engine_->role() == EngineRole::primary)
+      around_.oracle->on_sync_given(around_.scheduler->now(), core_seen(), *to);
     around_.network->carry(config_.index, *to, [this, to = *to, message = std::move(outgoing.message)] {
       around_.deliver_engine(to, config_.index, message);
     });
@@ -318,6 +322,16 @@ void Node::on_engine_message(NodeIndex from, const EngineMessage& message) {
       const auto* asked = std::get_if<SyncRequest>(&message);
       const bool may_feed = asked != nullptr && core_->may_feed(now, {asked->host, asked->port});
       engine_->on_message(around_.scheduler->now(), from, message, may_feed);
+    });
+  });
+}
+
+void Node::on_response(const core::ServerResponse& response) {
+  if (!alive()) return;
+  main_lane_.post({}, [this, response] {
+    on_main_thread([&](Instant now) {
+      report_engine(now, true);
+      core_->on_response(now, response);
     });
   });
 }

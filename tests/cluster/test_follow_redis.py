@@ -82,6 +82,13 @@ def test_a_follower_that_could_not_apply_a_write_is_not_ready():
     replica.call("CONFIG", "RESETSTAT")
     check("nothing has changed" in command_takeover(replica), "the takeover is refused")
     equal(primary.call("SET", "still", "served"), "OK", "a write at the source")
+    wait_until(lambda: b"rejected=1" in (replica.folder / "nodes.conf.swim").read_bytes(), "the shard's log has it")
+    migrate(replica)
+    check("could not apply" in command_takeover(replica), "a restart with the dump does not help")
+    primary.call("DEL", "key")
+    replica.kill()
+    (replica.folder / "dump.rdb").unlink()
+    wait_ready([replica.start()])
 
 
 if __name__ == "__main__":

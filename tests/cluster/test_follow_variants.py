@@ -3,6 +3,8 @@
 import json
 import shutil
 
+import pytest
+
 from harness import Cluster, check, equal, load_keys, main, wait_until
 from sources import from_native, migrate, plain_servers
 from test_follow import command_takeover, follow, followed, follows, list_of, native_cluster, restart_with_module, switch
@@ -90,18 +92,26 @@ def test_a_migrated_set_forms_again_without_its_disks():
     wait_until(lambda: [server.ask("SET", "key", 1) for server in servers].count("OK") == 1, "one primary serves", 60)
 
 
-def test_there_is_a_way_on_if_all_servers_get_the_module_before_the_takeover():
+@pytest.mark.parametrize("way", ["tool", "force"])
+def test_there_is_a_way_on_if_all_servers_get_the_module_before_the_takeover(way):
     old, *replicas = servers = plain_servers(3)
     old.call("SET", "key", "value")
     for replica in replicas:
         migrate(replica)
-    for server in servers:
+    wait_until(lambda: any(b"slots=0-16383" in (r.folder / "nodes.conf.swim").read_bytes() for r in replicas), "a log has the source")
+    for server in reversed(servers.servers):
+        server.ask("SET", "key", "last")
         server.terminate()
         server.wait_exit()
     old.native = False
     servers.start()
     for server in servers:
         wait_until(lambda s=server: follow(s)["missing"] and s.call("SWIM.CLUSTER", "NODES"), f"{server} has looked for a source")
+    if way == "force":
+        wait_until(lambda: len(old.call("SWIM.CLUSTER", "NODES").splitlines()) == 3 and follow(old)["shards"], "all have met", 60)
+        check(command_takeover(old, "FORCE").startswith("OK"), "the takeover is accepted")
+        wait_until(lambda: [server.ask("GET", "key") for server in servers] == ["last"] * 3, "all have the newest copy", 60)
+        return
     switch(old, "start the old primaries as they were", 1)
     old.terminate()
     old.wait_exit()
@@ -109,7 +119,7 @@ def test_there_is_a_way_on_if_all_servers_get_the_module_before_the_takeover():
     old.start()
     wait_ready(replicas)
     switch(old, "The slots are here.", 1, "--takeover")
-    equal([replica.call("GET", "key") for replica in replicas], ["value"] * 2, "the key")
+    equal([replica.call("GET", "key") for replica in replicas], ["last"] * 2, "the key")
 
 
 def test_the_status_of_a_follower_depends_on_its_source():

@@ -3,6 +3,7 @@
 
 #include "core/commands/views.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/source/topology.hpp"
 
 namespace vswim::core {
 
@@ -44,13 +45,11 @@ bool available(const Machine& m, const NodeId& id) {
 // slots have come here.
 std::vector<NodeId> followers_of(const Machine& m, const Route& primary) {
   std::vector<NodeId> found;
-  const auto& shards = m.outside.watch.picture()->shards;
-  const auto shard =
-      std::ranges::find(shards, ServerAddress{primary.host, primary.port}, &OutsideShard::primary);
-  if (shard == shards.end()) return found;
+  const auto* shard = cutover::topology(m)->with_primary({primary.host, primary.port});
+  if (shard == nullptr) return found;
   for (const auto& [id, member] : m.view.members()) {
     const auto endpoint = endpoint_of(m.view, m.settings, id);
-    if (std::ranges::any_of(shard->followers, [&](const auto& one) { return endpoint.is_at(one.at.text()); }))
+    if (std::ranges::any_of(shard->replicas, [&](const auto& one) { return endpoint.is_at(one.text()); }))
       found.push_back(id);
   }
   return found;
@@ -63,8 +62,7 @@ void add_outside(const Machine& m, const Caller& caller, Reply::Array& all) {
            0, slot_count - 1, [&](Slot slot) { return route(slot) != nullptr; },
            [&](Slot a, Slot b) { return route(a) == route(b); })) {
     const auto& primary = *route(range.first);
-    const auto port =
-        port_for(m.outside.watch.picture()->ports, primary.primary.hex(), caller.tls, primary.port);
+    const auto port = port_for(cutover::topology(m)->ports, primary.primary.hex(), caller.tls, primary.port);
     Reply::Array node = {
         Reply::bulk(primary.host), Reply::integer(port), Reply::bulk(primary.primary.hex()), {Reply::Map{}}};
     Reply::Array entry = {Reply::integer(range.first), Reply::integer(range.last), {std::move(node)}};
@@ -97,7 +95,7 @@ Reply cluster_slots(const Machine& m, const Caller& caller) {
     }
     all.push_back({std::move(entry)});
   }
-  if (m.table.outside) add_outside(m, caller, all);
+  if (m.table.outside && cutover::topology(m) != nullptr) add_outside(m, caller, all);
   return {std::move(all)};
 }
 

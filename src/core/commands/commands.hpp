@@ -23,7 +23,7 @@ void setslot_command(Machine& m, const Invocation& call);
 void replicated_setslot(Machine& m, const Invocation& call);  // the same, when the replicas have all
 void migration_command(Machine& m, Command command, const Invocation& call);
 void admin_command(Machine& m, Command command, const Invocation& call);
-void follow_command(Machine& m, const Invocation& call);  // outside/proc_takeover.cpp
+void follow_command(Machine& m, const Invocation& call);  // cutover/follow_command.cpp
 void count_keys(Machine& m, const Invocation& call);      // key_counts.cpp
 Reply set_config_epoch(Machine& m, const Arguments& a);   // config_epoch.cpp
 Reply bump_epoch(Machine& m);

@@ -5,6 +5,7 @@
 #include "core/commands/views.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/set/set.hpp"
+#include "core/source/topology.hpp"
 
 namespace vswim::core {
 
@@ -89,18 +90,19 @@ Reply unknown_node(const std::string& text) { return Reply::error("ERR Unknown n
 // Of a cluster that is elsewhere as a whole.
 std::optional<Reply> view_outside(const Machine& m, Command command, const Caller& caller) {
   const bool tells_all = command == Command::slots || command == Command::shards || command == Command::nodes;
-  if (tells_all && looks_for_its_place(m))
+  if (tells_all && cutover::is_starting(m))
     return Reply::error("LOADING this server looks for its place in the cluster that swim.follow names");
   const auto is_here = [](auto owner) { return owner != RoutingTable::unowned; };
   if (!m.table.outside || std::ranges::any_of(m.table.owner, is_here)) return std::nullopt;
-  const auto& picture = *m.outside.watch.picture();
-  if (picture.nodes.empty()) return std::nullopt;  // a plain server tells none
-  if (command == Command::shards) return picture.all;
+  const auto* topology = cutover::topology(m);
+  if (topology == nullptr || topology->nodes.empty()) return std::nullopt;  // a plain server tells none
+  if (command == Command::shards) return topology->shards_reply;
   if (command != Command::nodes) return std::nullopt;
   const auto own = endpoint_of(m.view, m.settings, m.view.self());
-  return verbatim(
-      nodes_seen_by(nodes_for_client(picture.nodes, picture.ports, caller.tls),
-                    {m.view.self().hex(), {own.ip, own.client_port(caller.tls)}, m.outside.chosen}));
+  const auto* followed = cutover::followed_shard(m);
+  return verbatim(source::nodes_as_seen_by(
+      nodes_for_client(topology->nodes_text, topology->ports, caller.tls), m.view.self().hex(),
+      {own.ip, own.client_port(caller.tls)}, followed == nullptr ? "-" : followed->id));
 }
 
 Reply view_command(Machine& m, Command command, const Invocation& call) {

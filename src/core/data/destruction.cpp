@@ -10,7 +10,7 @@
 namespace vswim::core {
 
 bool may_overwrite(const Machine& m, Instant now, const ServerAddress& asker) {
-  const bool has_data = m.primary_here || (outside_primary(m) && m.copy.is_current());
+  const bool has_data = m.primary_here || (cutover::primary_to_follow(m) && m.copy.is_current());
   if (!has_data || now >= m.lease_now() || would_wipe(m, asker) || gets_no_data(m, asker)) return false;
   // This may be a fresh node at the address of a primary that lost its state, and the asker a replica of that primary.
   return m.log.slots().owns_any() || m.view.members_of(m.view.own_shard()).size() > 1;

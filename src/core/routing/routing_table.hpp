@@ -35,7 +35,7 @@ struct Route {  // one shard's primary
   ServerAddress announced{};                         // as the Sentinel port names it
 };
 
-struct OutsideRoutes {  // of another cluster, which has the slots that nobody has here (outside/)
+struct OutsideRoutes {  // of another cluster, which has the slots that nobody has here (cutover/)
   std::array<std::uint16_t, slot_count> owner{};
   std::vector<Route> routes;
   std::uint16_t copied = 0xffff;  // whose data is here

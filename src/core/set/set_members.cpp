@@ -68,9 +68,7 @@ bool gets_no_data(const Machine& m, const ServerAddress& asker) {
   });
 }
 
-bool set_forms_itself(const Machine& m) {
-  return m.table.slotless && (m.settings.follow.empty() || m.outside.over);
-}
+bool set_forms_itself(const Machine& m) { return m.table.slotless && !cutover::awaits_slots(m); }
 
 bool is_finding_place(const Machine& m) {
   constexpr Duration while_somebody_looks = seconds(30);

@@ -66,6 +66,10 @@ void forget_handed(Machine& m) {
   }
 }
 
+void cut_lingering_short(Machine& m) {
+  if (m.lingering.until != Instant::never()) m.lingering.until = m.wake_at(m.now);
+}
+
 void end_lingering(Machine& m) {
   auto& lingering = m.lingering;
   if (!m.due(lingering.until) && (m.primary_here || lingering.until == Instant::never())) return;

@@ -300,6 +300,20 @@ std::string open_ports(const Finding& finding) {
          " port to all other servers: " + ports;
 }
 
+std::string age_of_copy(const Cluster& cluster) {
+  if (cluster.unfollowed.any()) return "No server here copies slots " + slots_shown(cluster.unfollowed) + ".";
+  std::optional<std::uint64_t> oldest;
+  for (const auto& shard : cluster.shards) {
+    for (const auto& node : shard.nodes) {
+      if (node.facts && node.facts->follows)
+        oldest = std::max(oldest.value_or(0),
+                          node.facts->follow_lag_ms == 0 ? UINT64_MAX : node.facts->follow_lag_ms);
+    }
+  }
+  if (oldest.value_or(UINT64_MAX) == UINT64_MAX) return "It is not known how old the copy here is.";
+  return "The copy here is at most " + std::to_string(*oldest) + " ms old.";
+}
+
 // A server without a majority cannot forget anybody, and a replica cannot forget its primary.
 std::string last_resort_when_cut_off(const Cluster& cluster, const Finding& finding) {
   const auto& asked = contact(cluster);
@@ -349,7 +363,7 @@ std::string shard_name(const Cluster& cluster, const Shard& shard) {
 
 std::string summary(const Cluster& cluster, const Verdict& verdict) {
   if (verdict.level == Level::risk && cluster.source == Cluster::Source::answers)
-    return "STANDBY: the cluster that this one follows serves the slots.";
+    return "STANDBY: the cluster that this one follows serves the slots. " + age_of_copy(cluster);
   switch (verdict.level) {
     case Level::fine: return "OK: any one server may fail without an outage.";
     case Level::hint: return "OK: any one server may fail without an outage, but not all that fail together.";
@@ -379,8 +393,9 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
 
 std::string what(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::following)
-    return finding.level == Level::down ? "a primary that this cluster follows does not answer"
-                                        : "this cluster does not take over by itself if that one fails";
+    return finding.level == Level::down
+               ? "a primary that this cluster follows does not answer. " + age_of_copy(cluster)
+               : "this cluster does not take over by itself if that one fails";
   if (finding.cause == Cause::unowned && cluster.slotless) return "there is no primary yet";
   if (finding.cause == Cause::unowned) return "slots " + slots_shown(cluster.unowned()) + " belong to nobody";
   if (finding.cause == Cause::cut_off) {

@@ -63,6 +63,8 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   std::uint64_t fitness = 0;   // to substitute for its shard (failover/proc_substitute.cpp); 0: it does not
   bool gives_way = false;      // its shard would, to a substitute
   DataVersion version{};       // of its data; older releases send none
+  bool follows = false;        // It replicates from a primary of another cluster.
+  std::uint64_t follow_lag_ms = 0;  // Its copy is less old than this; 0 if that is not known.
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 
@@ -103,6 +105,7 @@ struct Cluster {
   std::string set_waits;       // what that waits for before it forms
   // Another cluster has the slots until a takeover (swim.follow).
   enum class Source : std::uint8_t { none, answers, silent } source = Source::none;
+  SlotSet unfollowed;  // No server of this cluster copies these slots of the source.
 
   std::vector<std::string> warnings;  // about the configuration; they do not change the verdict
 

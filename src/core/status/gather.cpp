@@ -109,14 +109,6 @@ std::vector<Seen> last_seen(const Machine& m, const std::vector<Voter>& voters) 
   return all;
 }
 
-Cluster::Source source_of(const Machine& m) {
-  const auto& picture = m.outside.watch.picture();
-  if (follows_text(m).empty() || is_home(m) || (!picture && m.table.slotless)) return Cluster::Source::none;
-  const bool answers = picture && !m.outside.watch.silence(m.now) &&
-                       std::ranges::all_of(picture->shards, &OutsideShard::answers);
-  return answers ? Cluster::Source::answers : Cluster::Source::silent;
-}
-
 }  // namespace
 
 bool is_deaf(const Machine& m) { return provider_field(m, "swim_not_reached_by_udp") == m.view.self().hex(); }
@@ -164,6 +156,9 @@ Facts own_facts(const Machine& m) {
     if (const auto offset = m.view.offset(id); offset && offset->may_stand) facts.heirs.push_back(id);
   }
   facts.keys = report.keys;
+  facts.follows = cutover::is_follower(m);
+  if (const auto lag = cutover::lag(m, m.now))
+    facts.follow_lag_ms = static_cast<std::uint64_t>(lag->ms()) + 1;
   if (!facts.serves) facts.seen = last_seen(m, facts.voters);
   for (const auto& id : m.restart.asking ? have_confirmed(m) : std::set<NodeId>{}) {
     if (!m.restart.answers.contains(id)) facts.awaits.push_back(id);
@@ -189,7 +184,10 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
   cluster.slotless = m.table.slotless;
   const bool has_slots = cluster_has_slots(m);
   if (!has_slots) cluster.set_waits = m.set.told;
-  cluster.source = source_of(m);
+  if (const auto standby = cutover::standby(m)) {
+    cluster.source = standby->source_answers ? Cluster::Source::answers : Cluster::Source::silent;
+    cluster.unfollowed = standby->unfollowed;
+  }
   cluster.warnings = m.settings.warnings;
   const auto known = m.view.members().size();
   cluster.learning = known > 1 && m.now < m.status.settled_at;

@@ -53,6 +53,8 @@ std::string node_json(const Shard& shard, const Node& node) {
   json.number("lease_ms", static_cast<std::int64_t>(facts.lease_ms)).flag("loading", facts.loading);
   json.number("offset", static_cast<std::int64_t>(facts.offset));
   json.number("keys", static_cast<std::int64_t>(facts.keys));
+  if (facts.follows)
+    json.raw("follow_lag_ms", facts.follow_lag_ms == 0 ? "null" : std::to_string(facts.follow_lag_ms));
   const bool refuses = facts.refuses_writes || !facts.refusal.empty();
   if (primary) return json.flag("serves", facts.serves).flag("refuses_writes", refuses).done();
   json.flag("in_sync", facts.in_sync).flag("full_sync", facts.syncing);

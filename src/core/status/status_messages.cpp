@@ -21,11 +21,11 @@ struct Flag {
   bool Facts::*value;
 };
 constexpr std::array flags = {
-    Flag{"serves", &Facts::serves},      Flag{"in-sync", &Facts::in_sync},
-    Flag{"loading", &Facts::loading},    Flag{"syncing", &Facts::syncing},
-    Flag{"stalled", &Facts::stalled},    Flag{"leads", &Facts::leads},
-    Flag{"majority", &Facts::majority},  Flag{"refuses-writes", &Facts::refuses_writes},
-    Flag{"gives-way", &Facts::gives_way}};
+    Flag{"serves", &Facts::serves},       Flag{"in-sync", &Facts::in_sync},
+    Flag{"loading", &Facts::loading},     Flag{"syncing", &Facts::syncing},
+    Flag{"stalled", &Facts::stalled},     Flag{"leads", &Facts::leads},
+    Flag{"majority", &Facts::majority},   Flag{"refuses-writes", &Facts::refuses_writes},
+    Flag{"gives-way", &Facts::gives_way}, Flag{"follows", &Facts::follows}};
 
 template <class Items, class Text>
 std::string joined(const Items& items, char separator, const Text& text) {
@@ -60,6 +60,7 @@ std::string facts_text(const Facts& facts) {
   add("lacks-udp", joined(facts.lacks_udp, ',', hex));
   add("keeps", slots_text(facts.keeps, slot_ranges_max));
   add("keys", facts.keys == 0 ? "" : std::to_string(facts.keys));
+  add("follow-lag", facts.follow_lag_ms == 0 ? "" : std::to_string(facts.follow_lag_ms));
   add("needs", facts.replicas_needed == 0 ? "" : std::to_string(facts.replicas_needed));
   add("fitness", facts.fitness == 0 ? "" : std::to_string(facts.fitness));
   add("version", facts.version.known() ? version_text(facts.version) : "");
@@ -124,6 +125,7 @@ bool take_field(Facts& facts, std::string_view name, std::string_view value) {
   if (name == "offset") return number(facts.offset);
   if (name == "lease") return number(facts.lease_ms);
   if (name == "keys") return number(facts.keys);
+  if (name == "follow-lag") return number(facts.follow_lag_ms);
   if (name == "needs") return number(facts.replicas_needed);
   if (name == "fitness") return number(facts.fitness);
   if (name == "version") facts.version = parse_version(value).value_or(DataVersion{});

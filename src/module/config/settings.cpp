@@ -139,6 +139,7 @@ core::Settings Settings::for_core() const {
   settings.rebalance = own.rebalance;
   std::string error;  // checked when the setting was made
   parse_followed(own.follow, settings.follow, error);
+  settings.cluster_name = own.cluster_name;
   settings.slots = own.slots;
   if (!own.slots) add_replica_settings(server_, settings);
   settings.arbiter = own.arbiter;

@@ -17,8 +17,8 @@
 #include <string_view>
 #include <utility>
 
-#include "core/outside/redis_6.hpp"
-#include "core/outside/resp.hpp"
+#include "core/source/redis_6.hpp"
+#include "core/source/resp.hpp"
 #include "runtime/node.hpp"
 #include "runtime/thread_signals.hpp"
 
@@ -179,12 +179,12 @@ bool greet(Connection& connection, const OutsideClient::Credentials& as, Instant
 }
 
 // Returns the replies that have arrived before the connection failed, if it did.
-std::vector<core::Reply> run_commands(Connection& connection, const core::OutsideCommands& commands,
+std::vector<core::Reply> run_commands(Connection& connection, const core::ServerCommands& commands,
                                       Instant limit) {
   std::string bytes;
   std::vector<std::size_t> part_counts;
   for (const auto& command : commands) {
-    const auto parts = connection.to_redis_6 ? core::for_redis_6(command) : core::OutsideCommands{command};
+    const auto parts = connection.to_redis_6 ? core::for_redis_6(command) : core::ServerCommands{command};
     for (const auto& part : parts) bytes += core::command_bytes(part);
     part_counts.push_back(parts.size());
   }
@@ -202,11 +202,11 @@ std::vector<core::Reply> run_commands(Connection& connection, const core::Outsid
 
 using Connections = std::map<core::ServerAddress, std::unique_ptr<Connection>>;
 
-core::OutsideAnswer carry(Connections& connections, const core::OutsideQuestion& question,
-                          const OutsideClient::Credentials& as) {
-  const Instant limit = runtime::instant_now() + question.patience;
-  core::OutsideAnswer answer;
-  answer.number = question.number;
+core::ServerResponse carry(Connections& connections, const core::ServerRequest& question,
+                           const OutsideClient::Credentials& as) {
+  const Instant limit = runtime::instant_now() + core::ServerRequest::timeout;
+  core::ServerResponse answer;
+  answer.id = question.id;
   if (connections.size() >= connections_max) connections.clear();
   auto& connection = connections[question.to];
   const bool kept = connection != nullptr;
@@ -248,8 +248,8 @@ OutsideClient::~OutsideClient() {
   }
 }
 
-void OutsideClient::ask(core::OutsideQuestion question, const Credentials& credentials) {
-  Lane& lane = lanes_[question.urgent ? 1 : 0];
+void OutsideClient::ask(core::ServerRequest question, const Credentials& credentials) {
+  Lane& lane = lanes_.at(static_cast<std::size_t>(question.lane));
   {
     const std::lock_guard lock(mutex_);
     lane.waiting.push_back({std::move(question), credentials});
@@ -259,7 +259,7 @@ void OutsideClient::ask(core::OutsideQuestion question, const Credentials& crede
   changed_.notify_all();
 }
 
-void OutsideClient::answered(core::OutsideAnswer answer) {
+void OutsideClient::answered(core::ServerResponse answer) {
   {
     const std::lock_guard lock(mutex_);
     answers_.push_back(std::move(answer));
@@ -267,7 +267,7 @@ void OutsideClient::answered(core::OutsideAnswer answer) {
   wake_();
 }
 
-std::vector<core::OutsideAnswer> OutsideClient::take_answers() {
+std::vector<core::ServerResponse> OutsideClient::take_answers() {
   const std::lock_guard lock(mutex_);
   return std::exchange(answers_, {});
 }

@@ -1,5 +1,5 @@
 // Carries Core's questions to servers outside of its cluster, with blocking sockets and time limits in threads of its own: one for
-// those that look around, one for those that clients wait for. Every question is answered, if only by what went wrong. Without
+// each lane. Every question is answered, if only by what went wrong. Without
 // questions there are no threads.
 #pragma once
 
@@ -14,7 +14,7 @@
 #include <thread>
 #include <vector>
 
-#include "core/outside/questions.hpp"
+#include "core/source/requests.hpp"
 #include "module/replication/tls_socket.hpp"
 
 namespace vswim::module {
@@ -33,13 +33,13 @@ class OutsideClient {
     std::optional<TlsSettings> tls{};
     friend bool operator==(const Credentials&, const Credentials&) = default;
   };
-  void ask(core::OutsideQuestion question, const Credentials& credentials);
-  void answered(core::OutsideAnswer answer);  // by somebody else
-  std::vector<core::OutsideAnswer> take_answers();
+  void ask(core::ServerRequest question, const Credentials& credentials);
+  void answered(core::ServerResponse answer);  // by somebody else
+  std::vector<core::ServerResponse> take_answers();
 
  private:
   struct Asked {
-    core::OutsideQuestion question;
+    core::ServerRequest question;
     Credentials credentials;
   };
   struct Lane {
@@ -51,8 +51,8 @@ class OutsideClient {
   std::function<void()> wake_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::array<Lane, 2> lanes_;  // the second one is for urgent questions
-  std::vector<core::OutsideAnswer> answers_;
+  std::array<Lane, static_cast<std::size_t>(core::ServerRequest::Lane::local)> lanes_;
+  std::vector<core::ServerResponse> answers_;
   bool ends_ = false;
 };
 

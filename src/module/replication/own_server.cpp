@@ -3,13 +3,13 @@
 #include <cstddef>
 #include <utility>
 
-#include "core/outside/resp.hpp"
+#include "core/source/resp.hpp"
 
 namespace vswim::module {
 
-core::OutsideAnswer answer_here(const Api& api, Ctx* ctx, const core::OutsideQuestion& question) {
-  core::OutsideAnswer answer;
-  answer.number = question.number;
+core::ServerResponse answer_here(const Api& api, Ctx* ctx, const core::ServerRequest& question) {
+  core::ServerResponse answer;
+  answer.id = question.id;
   for (const auto& command : question.commands) {
     Strings words(api);
     for (std::size_t i = 1; i < command.size(); ++i) words.add(command[i]);

@@ -53,6 +53,7 @@ const Coverage::Fields& Coverage::fields() {
       {"slot_migrations", &Coverage::slot_migrations},
       {"slots_taken", &Coverage::slots_taken},
       {"losses_after_ok", &Coverage::losses_after_ok},
+      {"cutovers", &Coverage::cutovers},
       {"remedies", &Coverage::remedies},
   };
   return all;

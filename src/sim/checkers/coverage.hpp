@@ -27,7 +27,7 @@ struct Coverage {
   std::uint64_t claim_conflicts = 0, clogs = 0, lost_disks = 0, bad_sectors = 0;
   std::uint64_t manual_failovers = 0, held_writes = 0, slow_writes = 0, fenced_writes = 0,
                 confirmed_writes = 0;
-  std::uint64_t losses_after_ok = 0;
+  std::uint64_t losses_after_ok = 0, cutovers = 0;
   std::uint64_t remedies = 0;  // commands that the status has printed for an outage
   std::uint64_t joins = 0, leaves = 0, forgets = 0, moves = 0, slot_migrations = 0, slots_taken = 0;
   std::array<std::uint64_t, persistence_points> persistence_crashes{};  // by point_index()

@@ -56,6 +56,15 @@ constexpr Invariant invariants[] = {
      "availability.cpp"},
     {"I29", "when servers are lost for good, the commands that the status prints end the outage",
      "remedies.cpp"},
+    {"I30",
+     "the source accepts no write for a slot that is served here; after a forced cutover, once it has been "
+     "reached",
+     "cutover/clients.cpp"},
+    {"I31",
+     "an orderly cutover loses no acknowledged write, and a forced one serves the newest copy that a "
+     "follower has",
+     "cutover/clients.cpp"},
+    {"I32", "a follower has every write that is older than the lag that it reports", "cutover/clients.cpp"},
     {"history", "answers, order and reads agree with the committed log, in real time", "history"},
     {"answers", "every proposal is answered once", "answers"},
     {"disk", "what a node writes can be read", "seat_files"},

@@ -54,6 +54,8 @@ COMPUTED = (
     Definition("replica_in_sync", "gauge", "1: the replica is connected to its primary and has its data."),
     Definition("replication_offset_bytes", "gauge",
                "Position in the replication stream. A replica lacks what its primary has more."),
+    Definition("follow_lag_seconds", "gauge",
+               "Age of the copy on a server that follows another cluster. It is +Inf until the server has been in step once."),
     Definition("unreached_nodes", "gauge", "Nodes that this one does not reach by `protocol`, but by the other one."),
     Definition("shard_slots", "gauge", "Slots of the shard."),
     Definition("unassigned_slots", "gauge", "Slots that belong to no shard."),

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import concurrent.futures
+import json
 import sys
 from typing import Any, Iterator, NamedTuple
 
@@ -32,6 +33,12 @@ def parse_shard(entry: list[Any], tls: bool) -> Shard:
     return Shard(shard.get("id"), slots, members)
 
 
+def shards_of_standby(connection: Connection) -> list[Shard]:
+    """A standby answers CLUSTER SHARDS with the servers of the cluster that it follows."""
+    shards = json.loads(connection.ask("SWIM.STATUS", "JSON"))["shards"]
+    return [Shard(shard["id"], shard["slot_count"], {node["id"]: node["address"] for node in shard["nodes"]}) for shard in shards]
+
+
 class Scrape:
     """One round of questions. Each address that was asked is either in `nodes` or in `problems`."""
 
@@ -58,6 +65,8 @@ class Scrape:
         for address, node in candidates:
             try:
                 with Connection(address, self._access, self._timeout_s) as connection:
+                    if node.is_standby:
+                        return shards_of_standby(connection)
                     entries = connection.ask(node.cluster_command, "SHARDS")
                 return [parse_shard(entry, tls=self._access.tls is not None) for entry in entries]
             except Failure as problem:
@@ -85,7 +94,7 @@ class Cluster:
     def samples(self) -> Iterator[Sample]:
         scrape = Scrape(self._access, self._timeout_s)
         shards = self._discover(scrape)
-        if shards:
+        if shards and not any(node.is_standby for node in scrape.nodes.values()):
             yield Sample("unassigned_slots", {}, SLOTS - sum(shard.slots for shard in shards))
         shard_by_address = {address: node.shard for address, node in scrape.nodes.items()}
         for name, shard in self._with_names(shards, scrape):

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import collections
 import dataclasses
+import math
 import re
 from typing import Iterator
 
@@ -18,6 +19,7 @@ class Node:
     cluster_command: str  # A server of one data set refuses CLUSTER, and answers SWIM.CLUSTER instead.
     cluster_is_ok: bool
     known_nodes: int
+    is_standby: bool
     samples: list[Sample]
 
 
@@ -35,6 +37,7 @@ def read_node(connection: Connection) -> Node:
             cluster_command=command,
             cluster_is_ok=fields["cluster_state"] == "ok",
             known_nodes=int(fields["cluster_known_nodes"]),
+            is_standby="swim_follows" in fields,
             samples=[*summed_fields(fields), *health(fields), *replication_state(replication)],
         )
     except (KeyError, ValueError) as error:
@@ -60,6 +63,8 @@ def health(fields: dict[str, str]) -> Iterator[Sample]:
     if serves:
         refusal = fields.get("swim_writes_refused", "no")
         yield Sample("writes_refused", {} if refusal == "no" else {"reason": refusal}, refusal != "no")
+    if lag_ms := fields.get("swim_follow_lag_ms"):
+        yield Sample("follow_lag_seconds", {}, int(lag_ms) / 1000 if lag_ms.isdecimal() else math.inf)
     for protocol in ("tcp", "udp"):
         names = re.findall(r"\w+", fields.get(f"swim_not_reached_by_{protocol}", ""))
         yield Sample("unreached_nodes", {"protocol": protocol}, len(names))

@@ -1,0 +1,123 @@
+#include "core/cutover/coordinator.hpp"
+
+#include <algorithm>
+
+namespace vswim::core::cutover {
+
+namespace {
+
+constexpr Duration poll_timeout = milliseconds(300), poll_interval = milliseconds(50);
+constexpr Duration resend_interval =
+    milliseconds(5);  // Clients are waiting, and a request may have been lost.
+
+Duration timeout_of(Stage goal) {
+  return goal == Stage::prepared ? seconds(3) : goal == Stage::paused ? seconds(1) : seconds(10);
+}
+
+Stage stage_after(Stage stage) { return stage == Stage::prepared ? Stage::paused : Stage::complete; }
+
+}  // namespace
+
+Coordinator::Coordinator(std::uint64_t id, bool force, Instant now)
+    : id_(id), force_(force), phase_(Polling{now + poll_timeout}) {}
+
+Coordinator::Output Coordinator::step(const Input& input) {
+  Output out;
+  while (auto next = std::visit([&](const auto& phase) { return advance(phase, input, out); }, phase_)) {
+    phase_ = std::move(*next);
+    next_send_ = input.now;
+  }
+  return out;
+}
+
+void Coordinator::on_report(const NodeId& from, const Report& report) {
+  if (report.id != id_) return;
+  if (auto* polling = std::get_if<Polling>(&phase_)) polling->reports[from] = report;
+  if (auto* advancing = std::get_if<Advancing>(&phase_);
+      advancing != nullptr && advancing->reports.contains(from))
+    advancing->reports[from] = report;
+}
+
+bool Coordinator::is_time_to_send(Instant now, Duration interval, Instant deadline, Output& out) {
+  const bool is_due = now >= next_send_;
+  if (is_due) next_send_ = now + interval;
+  out.deadline = std::min(next_send_, deadline);
+  return is_due;
+}
+
+std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, const Input& in, Output& out) {
+  if (in.unserved.none()) return Outcome{};
+  auto silent = in.members;
+  std::erase_if(silent, [&](const NodeId& node) { return phase.reports.contains(node); });
+  if (!silent.empty() && in.now < phase.deadline) {
+    if (!is_time_to_send(in.now, poll_interval, phase.deadline, out)) return std::nullopt;
+    for (const auto& node : silent) out.requests.emplace_back(node, Request{id_, Stage::none, false, force_});
+    return std::nullopt;
+  }
+  if (const auto obstacle = force_ ? "" : in.find_obstacle(phase.reports); !obstacle.empty())
+    return Outcome{"ERR not ready, nothing has changed: " + obstacle, {}};
+  const Stage goal =
+      force_ ? Stage::complete
+             : Stage::prepared;  // A forced cutover is never undone, so no shard waits for another.
+  Advancing next{
+      goal, in.now + timeout_of(goal), choose_successors(phase.reports, in.source_shards, in.unserved), {}};
+  if (next.successors.shards.empty())
+    return Outcome{"ERR no server here follows that cluster, nothing has changed", {}};
+  for (const auto& [node, shard] : next.successors.shards) next.reports[node] = phase.reports.at(node);
+  return next;
+}
+
+std::optional<Coordinator::Phase> Coordinator::advance(const Advancing& phase, const Input& in, Output& out) {
+  std::vector<NodeId> pending;
+  for (const auto& [node, report] : phase.reports) {
+    // An error in an earlier stage may be left over from a former attempt.
+    if (phase.goal == Stage::paused && !report.error.empty())
+      return abort(phase, "ERR nothing has changed: " + report.error, out);
+    if (report.reached < phase.goal) pending.push_back(node);
+  }
+  const bool is_late = in.now >= phase.deadline;
+  if (in.unserved.none() && (pending.empty() || is_late)) return conclude(phase, "");
+  if (phase.goal != Stage::complete && pending.empty())
+    return Advancing{stage_after(phase.goal), in.now + timeout_of(stage_after(phase.goal)), phase.successors,
+                     phase.reports};
+  if (phase.goal != Stage::complete && is_late)
+    return abort(phase, "ERR not all servers were ready in time, nothing has changed", out);
+  if (const auto& missing = phase.successors.without_copy;
+      force_ && pending.empty() && missing.any() && (in.unserved & ~missing).none())
+    return conclude(phase, "ERR no server that answers has a copy of slots " + slots_text(missing, 8) +
+                               ", and the other slots are served here. Start their follower and repeat this "
+                               "command, or assign them "
+                               "without their data: CLUSTER ADDSLOTSRANGE");
+  if (is_late)
+    return conclude(phase, "ERR some slots are still on their way: SWIM.FOLLOW tells what they wait for");
+  if (!is_time_to_send(in.now, resend_interval, phase.deadline, out)) return std::nullopt;
+  for (const auto& node : pending) {
+    Request request{id_, phase.goal, false, force_};
+    if (force_) request.assignment = phase.successors.shards.at(node);
+    out.requests.emplace_back(node, std::move(request));
+  }
+  return std::nullopt;
+}
+
+Coordinator::Outcome Coordinator::abort(const Advancing& phase, std::string error, Output& out) const {
+  for (const auto& [node, report] : phase.reports)
+    out.requests.emplace_back(node, Request{id_, Stage::none, true});
+  return conclude(phase, std::move(error));
+}
+
+Coordinator::Outcome Coordinator::conclude(const Advancing& phase, std::string error) const {
+  Outcome outcome{std::move(error), {}};
+  for (const auto& [node, report] : phase.reports) {
+    if (report.may_lack_writes) outcome.warnings.push_back(report.loss);
+    if (outcome.error.empty() && force_ && report.reached != Stage::complete)
+      outcome.warnings.push_back("writes of " + report.primary +
+                                 " may be missing: its follower has not reported");
+  }
+  if (force_ && phase.successors.divided.any())
+    outcome.warnings.push_back(
+        "slots " + slots_text(phase.successors.divided, 8) +
+        " were being migrated and have keys on two servers, of which only one serves them");
+  return outcome;
+}
+
+}  // namespace vswim::core::cutover

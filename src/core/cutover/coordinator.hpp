@@ -1,0 +1,78 @@
+// Keeps the shards in step during a cutover, so that nothing changes for good before every shard is ready for that. The server at
+// which SWIM.FOLLOW TAKEOVER was run is the coordinator. This machine does no I/O.
+//
+// Safety does not depend on the coordinator. If it dies, pauses expire by themselves, and once one shard has its slots the others
+// complete the cutover on their own.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "base/time.hpp"
+#include "core/cutover/messages.hpp"
+#include "core/cutover/successors.hpp"
+
+namespace vswim::core::cutover {
+
+class Coordinator {
+ public:
+  struct Input {
+    Instant now;
+    std::vector<NodeId> members;  // that have not failed
+    SlotSet unserved;             // These slots have no owner in this cluster yet.
+    std::vector<FollowedShard> source_shards;
+    std::function<std::string(const Reports&)>
+        find_obstacle;  // It returns an empty text if a cutover would succeed.
+  };
+  struct Output {
+    std::vector<std::pair<NodeId, Request>> requests;
+    Instant deadline = Instant::never();
+  };
+  struct Outcome {
+    std::string error;                  // It is empty after a success.
+    std::vector<std::string> warnings;  // about writes that may be missing
+  };
+
+  Coordinator(std::uint64_t id, bool force, Instant now);
+
+  Output step(const Input& input);
+  void on_report(const NodeId& from, const Report& report);
+  std::uint64_t id() const { return id_; }
+  const Outcome* outcome() const {
+    return std::get_if<Outcome>(&phase_);
+  }  // It is null until the cutover has ended.
+
+ private:
+  struct Polling {
+    Instant deadline;
+    Reports reports{};
+  };
+  struct Advancing {
+    Stage goal;
+    Instant deadline;
+    Successors successors;
+    Reports reports;  // of the successors
+  };
+  using Phase = std::variant<Polling, Advancing, Outcome>;
+
+  std::optional<Phase> advance(const Polling& phase, const Input& in, Output& out);
+  std::optional<Phase> advance(const Advancing& phase, const Input& in, Output& out);
+  static std::optional<Phase> advance(const Outcome&, const Input&, Output&) { return std::nullopt; }
+  Outcome abort(const Advancing& phase, std::string error, Output& out) const;
+  Outcome conclude(const Advancing& phase, std::string error) const;
+  bool is_time_to_send(Instant now, Duration interval, Instant deadline, Output& out);
+
+  std::uint64_t id_;
+  bool force_;
+  Phase phase_;
+  Instant next_send_ = Instant::long_ago();
+};
+
+}  // namespace vswim::core::cutover

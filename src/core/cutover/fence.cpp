@@ -1,0 +1,80 @@
+#include "core/cutover/fence.hpp"
+
+#include <algorithm>
+
+#include "base/mutation.hpp"
+#include "core/cutover/write_block.hpp"
+#include "core/source/resp.hpp"
+#include "core/source/server_state.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+// On the way back a native server replicates from this one, and is promoted later.
+bool descends_from(std::string_view info, const std::string& history) {
+  if (source::info_value(info, "role") == "master")
+    return source::info_value(info, "master_replid2") == history;
+  return source::info_value(info, "master_link_status") == "up" &&
+         source::info_value(info, "master_replid") == history;
+}
+
+bool is_standby(const Reply& cluster_info) {
+  const auto followed = source::info_value(reply_text(cluster_info), "swim_follows");
+  return !followed.empty() && followed != "nobody-yet";
+}
+
+}  // namespace
+
+ServerCommands Fence::probe() {
+  return {{"INFO", "replication", "swim"}, {"CLUSTER", "NODES"}, {"CLUSTER", "INFO"}};
+}
+
+Fence::Fence(const ServerAddress& old_primary, const std::vector<ServerAddress>& others)
+    : old_primary_(old_primary), covers_cluster_(!others.empty() && VSWIM_RULE(cutover_fences_cluster)) {
+  const std::set<ServerAddress> distinct(others.begin(), others.end());
+  if (covers_cluster_) others_.assign(distinct.begin(), distinct.end());
+  std::erase(others_, old_primary_);
+}
+
+std::optional<ServerAddress> Fence::next_target() {
+  std::erase_if(others_, [&](const ServerAddress& server) { return retired_.contains(server); });
+  is_turn_of_old_primary_ = !retired_.contains(old_primary_) && (!is_turn_of_old_primary_ || others_.empty());
+  if (is_turn_of_old_primary_) return old_primary_;
+  if (others_.empty()) return std::nullopt;
+  others_.push_back(others_.front());
+  others_.pop_front();
+  return others_.back();
+}
+
+ServerCommands Fence::on_probe(const ServerAddress& server, const ServerResponse& response,
+                               const OwnShard& own) {
+  constexpr std::size_t most_servers = 1'000;
+  const auto& replies = response.replies;
+  const auto state = response.is_complete(probe().size()) ? source::parse_server_state(replies[0], replies[1])
+                                                          : std::nullopt;
+  if (!state) return {};
+  const auto info = reply_text(replies[0]);
+  const auto id = source::module_node_id(info);
+  const bool is_set = state->runs_module && state->is_standalone;
+  const bool is_rival = (state->slots & own.slots).any() && !is_set;
+  // An orderly cutover has deleted the slots in the log of a source with the module.
+  const bool has_given_way = !is_rival && state->runs_module && (!covers_cluster_ || is_standby(replies[2]));
+  if ((id && own.is_member(*id)) || descends_from(info, own.history) || has_given_way) {
+    retired_.insert(server);
+    return {};
+  }
+  if (is_rival)
+    return state->runs_module ? close_module_server(state->slots)
+                              : close_native_server(state->slots, state->is_standalone);
+  for (const auto& node : state->nodes) {
+    const auto owner = covers_cluster_ && (node.slots & own.slots).any() ? source::parse_address(node.address)
+                                                                         : std::nullopt;
+    if (!owner || owner == old_primary_ || others_.size() >= most_servers) continue;
+    std::erase(others_, *owner);
+    others_.push_front(*owner);
+  }
+  return {};
+}
+
+}  // namespace vswim::core::cutover

@@ -1,0 +1,49 @@
+// Keeps the source cluster from serving slots that a cutover has brought here. The new primary runs this machine, which does no I/O.
+//
+// An old primary that restarts without the module finds its keys, claims their slots and serves them two seconds later. After a
+// forced cutover any server of the source may do so, or may never have stopped. The fence keeps probing these servers, and closes
+// each one that has a slot of this shard.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "base/time.hpp"
+#include "core/slots/slot_ranges.hpp"
+#include "core/source/requests.hpp"
+
+namespace vswim::core::cutover {
+
+class Fence {
+ public:
+  static constexpr Duration interval = milliseconds(250);
+  static ServerCommands probe();
+
+  struct OwnShard {
+    SlotSet slots;
+    std::string history;
+    std::function<bool(const NodeId&)> is_member;  // of this cluster
+  };
+
+  // `others` are the other servers of the source. They are given only after a forced cutover.
+  Fence(const ServerAddress& old_primary, const std::vector<ServerAddress>& others);
+
+  // Every second probe goes to the old primary. There is none once no server of the source can serve again.
+  std::optional<ServerAddress> next_target();
+  // Returns the commands that close this server, or none.
+  ServerCommands on_probe(const ServerAddress& server, const ServerResponse& response, const OwnShard& own);
+
+ private:
+  ServerAddress old_primary_;
+  bool covers_cluster_;
+  bool is_turn_of_old_primary_ = false;
+  std::deque<ServerAddress> others_;  // in the order in which they are probed
+  std::set<ServerAddress> retired_;   // These have joined or followed this cluster.
+};
+
+}  // namespace vswim::core::cutover

@@ -1,0 +1,56 @@
+// Runs the fence (fence.hpp) at a primary for as long as its log has the record of a complete cutover.
+#include <utility>
+
+#include "core/cutover/state.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+std::vector<ServerAddress> unfenced_servers(const Machine& m) {
+  if (source_record(m) == nullptr) return {};
+  auto servers = source_servers(m);
+  if (topology(m) == nullptr || source_is_this_cluster(m)) return servers;
+  for (const auto& node : topology(m)->nodes) {
+    if (const auto address = source::parse_address(node.address)) servers.push_back(*address);
+  }
+  return servers;
+}
+
+void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& response) {
+  auto& s = *m.cutover;
+  if (!s.fence || !m.primary_here) return;
+  const auto is_member = [&](const NodeId& node) { return m.view.member(node) != nullptr; };
+  auto commands =
+      s.fence->on_probe(server, response, {m.log.slots().owned(), m.engine.report.history, is_member});
+  if (commands.empty()) return;
+  const bool is_native = commands.back().front() == "QUIT";
+  m.note(
+      NoteLevel::warning,
+      server.text() +
+          (is_native ? " was started without this module and" : " belongs to the old cluster and") +
+          " wants to serve slots that are served here: they are deleted there. " +
+          (is_native ? "Start it with the module" : "SWIM.FOLLOW DEMOTE makes that cluster follow this one"));
+  send(m, s.fence_probe, {.to = server, .commands = std::move(commands), .lane = ServerRequest::Lane::probe},
+       [](Machine&, const ServerResponse&) {});
+}
+
+}  // namespace
+
+void step_fence(Machine& m) {
+  auto& s = *m.cutover;
+  const auto* record = cutover_record(m);
+  if (record == nullptr || !record->is_complete) return s.fence.reset();
+  if (!m.primary_here || !s.takeover.machine.is_idle() || !is_due(m, s.fence_probe, Fence::interval)) return;
+  if (!s.fence) s.fence.emplace(record->source.primary, unfenced_servers(m));
+  if (const auto server = s.fence->next_target()) {
+    return send(
+        m, s.fence_probe, {.to = *server, .commands = Fence::probe(), .lane = ServerRequest::Lane::probe},
+        [server](Machine& machine, const ServerResponse& response) { on_probe(machine, *server, response); });
+  }
+  contract::Batch erasures{record_write(m, CutoverRecord::key, std::nullopt)};
+  if (source_record(m) != nullptr) erasures.push_back(record_write(m, SourceRecord::key, std::nullopt));
+  if (next_may_go(m, s.record_write)) s.record_write = write_log(m, std::move(erasures));
+}
+
+}  // namespace vswim::core::cutover

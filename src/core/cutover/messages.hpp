@@ -1,0 +1,60 @@
+// The messages between the server at which SWIM.FOLLOW was run and the other members.
+//
+// A message is "vc1 outside? ..." or "vc1 outside ...", as release 95ba3dd defined it. For later releases it is preceded by a line
+// "vc1 cutover NAME=VALUE ..." with further fields.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "base/time.hpp"
+#include "core/cutover/records.hpp"
+#include "core/data/data_version.hpp"
+
+namespace vswim::core::cutover {
+
+// The coordinator lets no shard go beyond a stage before all shards have reached it.
+enum class Stage : std::uint8_t {
+  none,
+  prepared,  // The shard's log has the record of the cutover.
+  paused,    // Writes are paused at the source primary, and the follower has all of them.
+  complete,  // The source primary no longer serves the slots, and the shard does.
+};
+
+struct Request {
+  std::uint64_t id = 0;
+  Stage goal = Stage::none;  // With none, the member only reports.
+  bool abort = false, force = false;
+  std::optional<FollowedShard>
+      assignment{};  // what the member takes in a forced cutover, if the source does not answer
+  std::vector<ServerAddress> demote_to{};  // the servers that SWIM.FOLLOW DEMOTE names
+};
+
+struct Report {
+  std::uint64_t id = 0;  // of the request
+  Stage reached = Stage::none;
+  bool is_linked = false;
+  std::uint64_t bytes_behind = 0;
+  bool may_lack_writes = false;  // It has completed a cutover without the source primary.
+  std::string primary{};  // "host:port" of the source primary. It is empty unless the member is a follower.
+  std::string error{};    // why the cutover cannot go on
+  std::string loss{};     // what a cutover would lose or, with may_lack_writes, may have lost
+  std::vector<std::string> notes{};  // what will be different after a cutover
+  // Release 95ba3dd sends none of the following.
+  std::optional<Duration> lag{};
+  DataVersion version{};         // It is unknown unless the member could take slots over.
+  SlotSet slots{}, with_keys{};  // of the followed shard, and of the copy; only in a forced cutover
+  bool is_demoted = false;       // It follows the servers that the request names.
+};
+
+using Message = std::variant<Request, Report>;
+
+std::string encode_message(const Message& message, bool with_further_fields);
+std::optional<Message> decode_message(
+    std::string_view bytes);  // There is none if it is of another kind, or damaged.
+
+}  // namespace vswim::core::cutover

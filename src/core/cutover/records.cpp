@@ -1,0 +1,72 @@
+#include "core/cutover/records.hpp"
+
+#include "core/source/server_state.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+constexpr std::string_view begun_word = "TAKING", complete_word = "TAKEN";
+
+std::optional<FollowedShard> parse_shard(std::string_view address, std::string_view slot_list) {
+  const auto primary = source::parse_address(address);
+  const auto slots = parse_slot_list(slot_list);
+  if (!primary || !slots) return std::nullopt;
+  return FollowedShard{*primary, *slots};
+}
+
+}  // namespace
+
+std::string record_text(const CutoverRecord& record) {
+  const auto& [primary, slots] = record.source;
+  return std::string(record.is_complete ? complete_word : begun_word) + " " + primary.host + " " +
+         std::to_string(primary.port) + " " + slots_text(slots, slot_count);
+}
+
+std::optional<CutoverRecord> parse_cutover_record(std::string_view text) {
+  const auto words = split(text, ' ');
+  if (words.size() != 4 || (words[0] != begun_word && words[0] != complete_word)) return std::nullopt;
+  const auto shard = parse_shard(std::string(words[1]) + ":" + std::string(words[2]), words[3]);
+  if (!shard) return std::nullopt;
+  return CutoverRecord{*shard, words[0] == complete_word};
+}
+
+std::string record_text(const SourceRecord& record) {
+  return "servers=" + source::addresses_text(record.servers) +
+         (record.followed ? followed_fields(*record.followed) : "") +
+         (record.has_rejected_writes ? " rejected=1" : "");
+}
+
+SourceRecord parse_source_record(std::string_view text) {
+  return {parse_followed_fields(text),
+          source::parse_addresses(field_of(text, "servers")).value_or(std::vector<ServerAddress>{}),
+          field_of(text, "rejected") == "1"};
+}
+
+std::string_view field_of(std::string_view fields, std::string_view name) {
+  for (const auto field : split(fields, ' ')) {
+    if (field.size() > name.size() && field.starts_with(name) && field[name.size()] == '=')
+      return field.substr(name.size() + 1);
+  }
+  return {};
+}
+
+std::optional<SlotSet> parse_slot_list(std::string_view text) {
+  SlotSet slots;
+  for (const auto part : split(text, ',')) {
+    const auto range = parse_range(part);
+    if (!range) return std::nullopt;
+    add_range(slots, *range);
+  }
+  return slots.any() ? std::optional(slots) : std::nullopt;
+}
+
+std::string followed_fields(const FollowedShard& followed) {
+  return " primary=" + followed.primary.text() + " slots=" + slots_text(followed.slots, slot_count);
+}
+
+std::optional<FollowedShard> parse_followed_fields(std::string_view fields) {
+  return parse_shard(field_of(fields, "primary"), field_of(fields, "slots"));
+}
+
+}  // namespace vswim::core::cutover

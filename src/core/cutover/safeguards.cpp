@@ -1,0 +1,149 @@
+// Checks that keep a migration from losing data when a server restarts at a bad moment or with files from an earlier attempt.
+// Each one stops this server, keeps what it has, and says what the operator can do.
+#include <algorithm>
+
+#include "core/cutover/state.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+void warn_once(Machine& m, const std::string& text) {
+  if (std::exchange(m.cutover->safeguards.last_warning, text) != text) m.note(NoteLevel::warning, text);
+}
+
+// A source with another replication history has restarted. Its clients may already have written some new keys.
+bool has_lost_its_data(const Machine& m, const source::Shard& shard) {
+  const auto& own = m.engine.report;
+  return shard.answers && !shard.continues(own.history) && shard.keys * 2 < own.keys;
+}
+
+bool source_is_sound(Machine& m) {
+  auto& s = *m.cutover;
+  s.monitor.read_again_after(s.safeguards.linked_at);
+  m.wake_at(s.monitor.next_deadline());
+  const auto* shard = followed_shard(m);
+  if (shard == nullptr || !shard->answers || topology(m)->read_at <= s.safeguards.linked_at) return false;
+  const auto refusal = why_source_is_refused(m);
+  if (!refusal.empty()) warn_once(m, refusal);
+  return refusal.empty();
+}
+
+bool accepts_any_source(const Machine& m) {
+  return m.cutover->safeguards.accepts_source || m.cutover->place.is_reassigned;
+}
+
+// The module has not seen the data of this server before, although its state file says that its shard has slots.
+bool may_have_run_without_module(const Machine& m) {
+  return !m.settings.follow.empty() && !m.cutover->was_ended && m.copy.is_as_loaded() &&
+         !m.engine.report.loaded_of && !has_final_copy(m) && m.log.slots().owns_any() &&
+         cutover_record(m) == nullptr;
+}
+
+void note_rejected_writes(Machine& m) {
+  const auto& own = m.engine.report;
+  auto& has_copied_anew = m.cutover->safeguards.has_copied_anew;
+  const bool starts_empty =
+      m.engine.known && m.copy.is_as_loaded() && !own.loading && own.keys == 0 && own.offset == 0;
+  has_copied_anew = !own.rejected_writes && (has_copied_anew || own.sync_in_progress || starts_empty);
+}
+
+}  // namespace
+
+void step_safeguards(Machine& m) {
+  note_rejected_writes(m);
+  // A cutover that begins now must not connect this server to a source that it has not examined.
+  const auto& own = m.engine.report;
+  if (is_follower(m) && m.leased() && cutover_record(m) == nullptr && !own.link_up && own.keys > 0 &&
+      !primary_to_follow(m))
+    m.cutover->safeguards.is_detached = true;
+}
+
+// ---- a source that comes back without its data ----
+
+std::string why_source_is_refused(const Machine& m) {
+  const auto* shard = followed_shard(m);
+  if (shard == nullptr || m.engine.report.link_up || accepts_any_source(m) || !has_lost_its_data(m, *shard))
+    return "";
+  const auto theirs = std::to_string(shard->keys), own = std::to_string(m.engine.report.keys);
+  // An append-only file has no replication history that could be compared.
+  if (m.engine.report.loaded_append_only && m.copy.is_as_loaded())
+    return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +
+           " of its append-only file. If that primary has the current data, run SWIM.FOLLOW RESYNC at the "
+           "follower. Only if it has lost its data, stop it and run SWIM.FOLLOW TAKEOVER FORCE";
+  return shard->primary.text() + " has restarted with " + theirs + " keys, and its follower keeps the " +
+         own +
+         " that it has. To keep them, stop that server and run SWIM.FOLLOW TAKEOVER FORCE; to discard them, "
+         "run SWIM.FOLLOW RESYNC at the follower";
+}
+
+// The server would reconnect by itself and accept any full sync, so it is detached until the source has been examined again.
+bool may_connect_to_source(Machine& m) {
+  auto& s = m.cutover->safeguards;
+  const auto& own = m.engine.report;
+  if (own.link_up) {
+    s.linked_at = m.now;
+    s.accepts_source = false;
+  }
+  // A cutover has to catch up with a source that may already have given up its slots, and cannot be examined then.
+  const bool takes_over =
+      (!m.cutover->takeover.machine.is_idle() || cutover_record(m) != nullptr) && !s.is_detached;
+  s.is_detached = !(own.link_up || own.sync_in_progress || own.keys == 0 || accepts_any_source(m) ||
+                    takes_over || source_is_sound(m));
+  return !s.is_detached;
+}
+
+// ---- a follower that could not apply a write, and restarts with its dump ----
+
+bool has_rejected_writes(const Machine& m) {
+  const auto* record = source_record(m);
+  return m.engine.report.rejected_writes ||
+         (record != nullptr && record->has_rejected_writes && !m.cutover->safeguards.has_copied_anew);
+}
+
+// ---- a new primary that comes back with a file from before the cutover ----
+
+bool resumed_from_file(const Machine& m) {
+  const auto& own = m.engine.report;
+  const bool has_every_write = has_final_copy(m) && m.cutover->takeover.loss.empty();
+  return !m.settings.follow.empty() && !has_every_write && own.loaded.known() &&
+         own.origin.history == own.loaded.history && own.origin.offset == own.loaded.offset;
+}
+
+bool keeps_newer_copy(Machine& m, const ShardId& place) {
+  const auto primary = m.view.primary_of(place);
+  const auto* theirs = primary ? m.view.info(*primary) : nullptr;
+  // Its version is not known yet. Before the cutover a shard publishes no primary, and there is nothing to protect.
+  if (theirs == nullptr) return cluster_has_slots(m) && !unserved_slots(m).all();
+  const auto& own = m.engine.report;
+  if (!theirs->resumed || own.history != theirs->origin.history || own.offset <= theirs->origin.offset)
+    return false;
+  warn_once(m, m.name_of(*primary) +
+                   " has restarted with an older copy than this server has, so this server does not become "
+                   "its replica. "
+                   "Either restore this server's dump there, or delete the dump and restart this server");
+  return true;
+}
+
+// ---- a state file from an earlier migration that was rolled back ----
+
+bool awaits_first_topology(const Machine& m) {
+  return may_have_run_without_module(m) && m.cutover->monitor.completed_rounds() == 0;
+}
+
+bool has_stale_state_file(Machine& m) {
+  if (awaits_first_topology(m)) return true;
+  const auto* source = topology(m);
+  if (source == nullptr || source->runs_module || !may_have_run_without_module(m)) return false;
+  const auto rival = std::ranges::find_if(source->shards, [&](const source::Shard& shard) {
+    return shard.answers && (shard.slots & m.log.slots().owned()).any();
+  });
+  if (rival == source->shards.end()) return false;
+  warn_once(m, rival->primary.text() +
+                   " is the primary, so this server does not serve: its state file is from an earlier "
+                   "migration. Stop it, "
+                   "delete the state file (nodes.conf.swim by default), and start it again");
+  return true;
+}
+
+}  // namespace vswim::core::cutover

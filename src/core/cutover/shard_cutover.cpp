@@ -1,0 +1,314 @@
+#include "core/cutover/shard_cutover.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.hpp"
+#include "base/mutation.hpp"
+#include "core/cutover/write_block.hpp"
+#include "core/source/resp.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+constexpr const char* pause_ms = "3000";
+constexpr Duration certain_pause = milliseconds(2'500);  // The clock of the source may run faster.
+constexpr Duration longest_client_wait = seconds(1);
+constexpr Duration coordinator_timeout = seconds(5);
+constexpr Duration offset_interval = milliseconds(1), inspection_interval = milliseconds(300);
+
+const std::vector<std::string> read_info = {"INFO", "replication", "swim"}, read_nodes = {"CLUSTER", "NODES"};
+// These fail in any case. The error shows whether the command would be allowed.
+const std::vector<std::string> try_deletion = {"CLUSTER", "DELSLOTSRANGE", "1", "0"},
+                               try_config_set = {"CONFIG", "SET", "min-replicas-to-write", "-1"};
+
+// The argument holds the replies to the commands of Pausing.
+std::string_view error_of_pause(const std::vector<Reply>& replies) {
+  const bool is_standalone = is_plain(replies[1]);
+  const auto tried = reply_error(replies[is_standalone ? 4 : 3]);
+  const bool is_forbidden = tried.starts_with("NOPERM") || tried.find("unknown") != std::string_view::npos;
+  for (const auto error :
+       {reply_error(replies[0]), is_standalone ? "" : reply_error(replies[1]), reply_error(replies[2])}) {
+    if (!error.empty()) return error;
+  }
+  return is_forbidden ? tried : "";
+}
+
+bool copy_has(DataVersion copy, const DataVersion& last_write) {
+  if (!VSWIM_UNIT_RULE(cutover_history)) copy.history = last_write.history;
+  return source::has_reached(copy, last_write);
+}
+
+std::nullopt_t wait_until(Instant deadline, ShardCutover::Output& out) {
+  out.deadline = deadline;
+  return std::nullopt;
+}
+
+std::nullopt_t wait_for_offset(Instant now, ShardCutover::Output& out) {
+  out.wants_offset = true;
+  return wait_until(now + offset_interval, out);
+}
+
+}  // namespace
+
+// ---- inputs and outputs ----
+
+void ShardCutover::advance_to(Stage goal, const FollowedShard& source) {
+  if (is_idle()) {
+    begin(source);
+    order_ = {};
+  }
+  order_.goal = std::max(order_.goal, goal);
+}
+
+void ShardCutover::force(const FollowedShard& source, const SlotSet& assignment) {
+  advance_to(Stage::complete, source);
+  order_.forced_slots = assignment;
+}
+
+ShardCutover::Output ShardCutover::step(const Input& input) {
+  Output out;
+  while (auto next = std::visit([&](const auto& phase) { return advance(phase, input, out); }, phase_)) {
+    VSWIM_ASSERT(std::holds_alternative<NoOperation>(operation_), "a phase ends only after its operation");
+    phase_ = std::move(*next);
+  }
+  VSWIM_ASSERT(!record_.is_complete || has_final_copy(), "a shard serves only a copy that is final");
+  return out;
+}
+
+void ShardCutover::on_response(ServerResponse response) {
+  VSWIM_ASSERT(std::holds_alternative<InFlight>(operation_), "a response belongs to a request");
+  operation_ = std::move(response);
+}
+
+void ShardCutover::on_written(bool committed) {
+  VSWIM_ASSERT(std::holds_alternative<InFlight>(operation_), "an outcome belongs to a write");
+  operation_ = committed;
+}
+
+Stage ShardCutover::reached() const {
+  const auto is_in = [&]<class... Phases>(Phases...) {
+    return (std::holds_alternative<Phases>(phase_) || ...);
+  };
+  if (is_in(Idle{}, Preparing{}, Releasing{}, Erasing{})) return Stage::none;
+  if (is_in(Prepared{}, Pausing{}, CatchingUp{})) return Stage::prepared;
+  return is_in(Closing{}, Recording{}) && record_.is_complete ? Stage::complete : Stage::paused;
+}
+
+std::optional<ServerResponse> ShardCutover::call(ServerCommands commands, Output& out) {
+  if (std::holds_alternative<ServerResponse>(operation_))
+    return std::get<ServerResponse>(std::exchange(operation_, NoOperation{}));
+  if (std::holds_alternative<NoOperation>(std::exchange(operation_, InFlight{})))
+    out.request = std::move(commands);
+  return std::nullopt;
+}
+
+std::optional<bool> ShardCutover::write(Write what, Output& out) {
+  if (std::holds_alternative<bool>(operation_))
+    return std::get<bool>(std::exchange(operation_, NoOperation{}));
+  if (std::holds_alternative<NoOperation>(std::exchange(operation_, InFlight{}))) out.write = what;
+  return std::nullopt;
+}
+
+void ShardCutover::begin(const FollowedShard& source) {
+  record_ = {source};
+  copy_ = Copy::follows;
+  error_.clear();
+}
+
+ShardCutover::Phase ShardCutover::finish() {
+  order_ = {};
+  return Idle{};
+}
+
+ShardCutover::Phase ShardCutover::fail(const std::string& reason, Phase next) {
+  error_ = record_.source.primary.text() + ": " + reason;
+  return next;
+}
+
+// ---- the part that can be undone ----
+
+ShardCutover::Next ShardCutover::advance(const Idle&, const Input& in, Output&) {
+  if (in.logged != nullptr && !in.logged->is_complete && VSWIM_UNIT_RULE(cutover_resumes)) {
+    begin(in.logged->source);
+    return Inspecting{in.now};
+  }
+  if (order_.goal == Stage::none) return std::nullopt;
+  return Preparing{};
+}
+
+ShardCutover::Next ShardCutover::advance(const Preparing&, const Input& in, Output& out) {
+  const auto committed = write(Write::record, out);
+  if (!committed) return std::nullopt;
+  if (*committed) return Prepared{in.now + coordinator_timeout};
+  return Idle{};
+}
+
+ShardCutover::Next ShardCutover::advance(const Prepared& phase, const Input& in, Output& out) const {
+  if (order_.aborts || in.now >= phase.expires_at) return Erasing{};
+  if (order_.goal < Stage::paused) return wait_until(phase.expires_at, out);
+  return Pausing{in.now};
+}
+
+ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input&, Output& out) {
+  const auto response = call(
+      {{"CLIENT", "PAUSE", pause_ms, "WRITE"}, read_nodes, read_info, try_deletion, try_config_set}, out);
+  if (!response) return std::nullopt;
+  if (response->replies.empty() && order_.forced_slots) return claim_without_source();
+  if (!response->error.empty()) return fail(response->error, Releasing{});
+  if (const auto error = error_of_pause(response->replies); !error.empty())
+    return fail(std::string(error), Releasing{});
+  const auto state = source::parse_server_state(response->replies[2], response->replies[1]);
+  if (!state || !state->position) return fail("it is no primary any more", Releasing{});
+  const auto& slots = record_.source.slots;
+  const bool were_deleted =
+      state->slots.none() && (state->slots_of_others & slots).none();  // by an earlier attempt
+  if (!state->is_standalone && !were_deleted && (state->has_open_slots || state->slots != slots))
+    return fail("its slots are being moved", Releasing{});
+  return CatchingUp{{phase.since, {state->is_standalone, state->runs_module}, *state->position}};
+}
+
+bool ShardCutover::has_expired(const Pause& pause, Instant now) const {
+  return order_.aborts || now >= pause.since + longest_client_wait;
+}
+
+ShardCutover::Next ShardCutover::advance(const CatchingUp& phase, const Input& in, Output& out) {
+  out.has_paused = in.is_linked && copy_has(in.copy, phase.pause.last_write);
+  if (out.has_paused) return Paused{phase.pause};
+  if (!has_expired(phase.pause, in.now)) return wait_for_offset(in.now, out);
+  return fail("its follower here did not catch up in time", Releasing{});
+}
+
+ShardCutover::Next ShardCutover::advance(const Paused& phase, const Input& in, Output& out) const {
+  if (has_expired(phase.pause, in.now)) return Releasing{};
+  if (order_.goal < Stage::complete) return wait_until(phase.pause.since + longest_client_wait, out);
+  return Blocking{{phase.pause.source, phase.pause.source.runs_module}, phase.pause};
+}
+
+ShardCutover::Next ShardCutover::advance(const Releasing& phase, const Input& in, Output& out) {
+  const auto response = call({{"CLIENT", "UNPAUSE"}}, out);
+  if (!response) return std::nullopt;
+  if (phase.must_be_confirmed && !response->is_complete(1) && VSWIM_UNIT_RULE(cutover_unpauses))
+    return Inspecting{in.now + inspection_interval};
+  return Erasing{};
+}
+
+ShardCutover::Next ShardCutover::advance(const Erasing&, const Input& in, Output& out) {
+  VSWIM_ASSERT(!in.log_has_slots || !record_.is_complete, "a complete cutover is never undone");
+  if (!write(Write::erase_record, out).has_value()) return std::nullopt;
+  return finish();  // If the record is still there, the next phase finds it.
+}
+
+// ---- the part that goes on whoever dies ----
+
+ShardCutover::Next ShardCutover::advance(const Blocking& phase, const Input& in, Output& out) {
+  const auto response =
+      call({phase.block.by_deleting_slots ? slot_deletion(record_.source.slots) : endless_pause(), read_info},
+           out);
+  if (!response) return std::nullopt;
+  if (const auto error = response->replies.empty() ? "" : reply_error(response->replies.front());
+      !error.empty())
+    return fail(std::string(error), Inspecting{in.now + inspection_interval, phase.pause});
+  const auto position =
+      response->is_complete(2) ? source::primary_position(reply_text(response->replies[1])) : std::nullopt;
+  if (!position) return Inspecting{in.now, phase.pause};
+  return Draining{phase.block, *position, in.now + longest_client_wait};
+}
+
+ShardCutover::Next ShardCutover::advance(const Draining& phase, const Input& in, Output& out) {
+  if (has_final_copy() || copy_has(in.copy, phase.last_write) || !VSWIM_UNIT_RULE(cutover_drains))
+    return claim(phase.block, Copy::complete);
+  if (in.now < phase.deadline) return wait_for_offset(in.now, out);
+  if (order_.forced_slots && !in.is_linked) return claim(phase.block, Copy::incomplete);
+  return Inspecting{in.now};  // The source primary may have died since.
+}
+
+ShardCutover::Phase ShardCutover::claim(const std::optional<WriteBlock>& block, Copy copy) {
+  if (!has_final_copy()) copy_ = copy;
+  error_.clear();
+  record_.is_complete = !block || block->by_deleting_slots || !VSWIM_UNIT_RULE(cutover_closes_first);
+  return Claiming{block};
+}
+
+ShardCutover::Phase ShardCutover::claim_without_source() {
+  record_.source.slots = order_.forced_slots.value_or(record_.source.slots);
+  return claim(std::nullopt, VSWIM_UNIT_RULE(cutover_reports_loss) ? Copy::incomplete : Copy::complete);
+}
+
+ShardCutover::Next ShardCutover::advance(const Claiming& phase, const Input&, Output& out) {
+  const auto committed = write(Write::record_and_slots, out);
+  if (!committed) return std::nullopt;
+  if (!*committed) return phase;
+  if (phase.block) return Closing{*phase.block};
+  return finish();
+}
+
+// If the source cannot serve reads any more, its clients are disconnected only when this shard serves.
+ShardCutover::Next ShardCutover::advance(const Closing& phase, const Input& in, Output& out) {
+  if (record_.is_complete && !in.serves) return std::nullopt;
+  const auto& [kind, has_no_slots] = phase.block;
+  const auto slots = has_no_slots ? SlotSet{} : record_.source.slots;
+  const auto response = call(
+      kind.runs_module ? close_module_server(slots) : close_native_server(slots, kind.is_standalone), out);
+  if (!response) return std::nullopt;
+  if (record_.is_complete) return finish();
+  if (!response->error.empty()) return Inspecting{in.now};
+  record_.is_complete = true;
+  return Recording{};
+}
+
+ShardCutover::Next ShardCutover::advance(const Recording&, const Input&, Output& out) {
+  const auto committed = write(Write::record, out);
+  if (!committed) return std::nullopt;
+  if (*committed) return finish();
+  return Recording{};
+}
+
+// ---- when it is not known what has happened at the source ----
+
+ShardCutover::Next ShardCutover::advance(const Inspecting& phase, const Input& in, Output& out) {
+  if (in.now < phase.not_before) return wait_until(phase.not_before, out);
+  const auto response = call({read_nodes, read_info}, out);
+  if (!response) return std::nullopt;
+  const auto state = response->is_complete(2)
+                         ? source::parse_server_state(response->replies[1], response->replies[0])
+                         : std::nullopt;
+  if (auto next = state ? after_inspection(*state, in) : std::nullopt) return next;
+  return after_silence(phase, *response, in);
+}
+
+// Returns nothing if the server is no longer the primary, and it is too late to undo the cutover or not known who has the slots.
+ShardCutover::Next ShardCutover::after_inspection(const source::ServerState& state, const Input& in) {
+  // The log gets the slots before the source is closed only if that is native. So it has been restarted with the module since.
+  if (in.log_has_slots && state.runs_module) return claim_without_source();
+  const auto& slots = record_.source.slots;
+  const bool may_write = (state.slots & slots).any() && VSWIM_UNIT_RULE(cutover_inspects);
+  if (!in.log_has_slots && (may_write || (state.slots_of_others & ~state.slots & slots).any()))
+    return Releasing{true};
+  if (!state.position) return std::nullopt;
+  const SourceKind kind{state.is_standalone, state.runs_module};
+  if (may_write) return Blocking{{kind, false}, std::nullopt};
+  return Draining{{kind, true}, *state.position, in.now + longest_client_wait};
+}
+
+ShardCutover::Phase ShardCutover::after_silence(const Inspecting& phase, const ServerResponse& response,
+                                                const Input& in) {
+  if (in.source_failed_over && !in.log_has_slots)
+    return fail("another primary there has its slots by now", Releasing{});
+  // Nothing is lost if the primary has died during the pause, and has no replica that could take its place.
+  const auto& pause = phase.pause;
+  const bool is_dead = response.refused || !VSWIM_UNIT_RULE(cutover_needs_refusal);
+  const bool was_paused =
+      pause && (in.now < pause->since + certain_pause || !VSWIM_UNIT_RULE(cutover_pause_ends));
+  if (is_dead && was_paused && copy_has(in.copy, pause->last_write) &&
+      (!pause->source.runs_module || !VSWIM_UNIT_RULE(cutover_source_failover)))
+    return claim(std::nullopt, Copy::complete);
+  if (order_.forced_slots || (in.log_has_slots && response.refused)) return claim_without_source();
+  return fail(
+      "it does not answer, and may still have its slots: start it again, or SWIM.FOLLOW TAKEOVER FORCE goes "
+      "on without it",
+      Inspecting{in.now + inspection_interval, pause});
+}
+
+}  // namespace vswim::core::cutover

@@ -1,0 +1,83 @@
+#include "core/cutover/successors.hpp"
+
+#include <algorithm>
+#include <string>
+
+#include "base/mutation.hpp"
+#include "core/failover/failover.hpp"
+#include "core/source/server_state.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+using Entry = const Reports::value_type*;
+
+bool ranks_before(Entry a, Entry b) {
+  const auto has_begun = [](Entry one) { return one->second.reached != Stage::none; };
+  const auto candidate = [](Entry one) {
+    const auto& [node, report] = *one;
+    if (!VSWIM_RULE(cutover_newest_copy)) return Candidate{node};
+    return Candidate{node, report.version.offset, report.is_linked, 0, report.version};
+  };
+  return has_begun(a) != has_begun(b) ? has_begun(a) : stands_before(candidate(a), candidate(b));
+}
+
+// A server that has restarted while the source was gone may not know its primary. Its history shows whose copy it has.
+std::string primary_of(const Report& report, const Reports& reports) {
+  if (!report.primary.empty() || !report.version.known()) return report.primary;
+  const auto same = std::ranges::find_if(reports, [&](const auto& other) {
+    return !other.second.primary.empty() && other.second.version.history == report.version.history;
+  });
+  return same == reports.end() ? "" : same->second.primary;
+}
+
+struct Choice {
+  Entry best = nullptr;
+  SlotSet listed;  // The source, or the log of a follower, has these slots for this primary.
+  SlotSet assigned;
+};
+
+// A primary that has answered a moment ago will say which slots it has.
+bool is_in_touch(const Report& report) { return report.is_linked && report.lag && *report.lag < seconds(1); }
+
+}  // namespace
+
+Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,
+                             const SlotSet& unserved) {
+  std::map<ServerAddress, Choice> choices;
+  for (const auto& entry : reports) {
+    const auto primary = source::parse_address(primary_of(entry.second, reports));
+    if (!primary) continue;
+    auto& choice = choices[*primary];
+    if (choice.best == nullptr || ranks_before(&entry, choice.best)) choice.best = &entry;
+    choice.listed |= entry.second.slots;
+  }
+  for (const auto& shard : source_shards) {
+    if (const auto found = choices.find(shard.primary); found != choices.end())
+      found->second.listed |= shard.slots;
+  }
+  Successors result;
+  result.without_copy = unserved;
+  const auto assign = [&](const auto& wanted_by) {
+    for (auto& [primary, choice] : choices) {
+      choice.assigned |= wanted_by(choice, choice.best->second) & result.without_copy;
+      result.without_copy &= ~choice.assigned;
+    }
+  };
+  assign([](const Choice&, const Report& report) { return is_in_touch(report) ? report.slots : SlotSet{}; });
+  assign([](const Choice& choice, const Report& report) { return choice.listed & report.with_keys; });
+  if (VSWIM_RULE(cutover_follows_keys))
+    assign([](const Choice&, const Report& report) { return report.with_keys; });
+  assign([](const Choice& choice, const Report&) { return choice.listed; });
+  SlotSet with_keys;
+  for (const auto& [primary, choice] : choices) {
+    const auto& [node, report] = *choice.best;
+    result.divided |= with_keys & report.with_keys & unserved;
+    with_keys |= report.with_keys;
+    if (choice.assigned.any() || choice.listed.none()) result.shards[node] = {primary, choice.assigned};
+  }
+  return result;
+}
+
+}  // namespace vswim::core::cutover

@@ -1,0 +1,25 @@
+// Decides which follower takes over from each primary of the source, and which slots it gets if that primary does not answer.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "core/cutover/messages.hpp"
+
+namespace vswim::core::cutover {
+
+using Reports = std::map<NodeId, Report>;
+
+struct Successors {
+  std::map<NodeId, FollowedShard> shards;
+  SlotSet divided;       // More than one successor has keys of these slots.
+  SlotSet without_copy;  // No successor gets these slots.
+};
+
+// Copies of the same shard are ranked as in a failover. The source may have moved slots after it last described itself, so a slot
+// goes to the follower that has its keys. `source_shards` is the newest topology that the coordinator has, and may be empty.
+Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,
+                             const SlotSet& unserved);
+
+}  // namespace vswim::core::cutover

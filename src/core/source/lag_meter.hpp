@@ -1,0 +1,33 @@
+// Measures how old a follower's copy is, without comparing clocks. The follower asks its primary for the replication offset. Once
+// it has reached that offset, it has every write that was acknowledged before it asked. The lag grows while the primary is silent.
+#pragma once
+
+#include <deque>
+#include <optional>
+
+#include "base/time.hpp"
+#include "core/data/data_version.hpp"
+
+namespace vswim::core::source {
+
+class LagMeter {
+ public:
+  static constexpr Duration interval = milliseconds(50);
+
+  void on_sample(Instant asked_at, const DataVersion& position_of_primary);
+  void on_progress(const DataVersion& copy);
+  // It is unknown until the copy has reached a sample.
+  std::optional<Duration> lag(Instant now) const {
+    return complete_at_ ? std::optional(now - *complete_at_) : std::nullopt;
+  }
+
+ private:
+  struct Sample {
+    Instant asked_at;
+    DataVersion position;
+  };
+  std::deque<Sample> ahead_;            // samples that the copy has not reached yet, the oldest first
+  std::optional<Instant> complete_at_;  // The copy has every write from before this time.
+};
+
+}  // namespace vswim::core::source

@@ -1,0 +1,248 @@
+#include "core/source/monitor.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "core/source/resp.hpp"
+
+namespace vswim::core::source {
+
+namespace {
+
+constexpr Duration round_interval = seconds(1), interval_without_topology = milliseconds(300);
+constexpr Duration peer_lifetime = seconds(20);
+constexpr std::size_t most_servers = 1'000;
+
+// A member of a set refuses CLUSTER, as a standalone server does.
+const ServerCommands describe_server = {{"INFO", "replication", "swim", "server", "keyspace", "persistence"},
+                                        {"CLUSTER", "INFO"},
+                                        {"CONFIG", "GET", "swim.follow", "swim.cluster-name"},
+                                        {"CLUSTER", "MYID"}};
+const ServerCommands describe_cluster = {describe_server[0],  describe_server[1],   describe_server[2],
+                                         describe_server[3],  {"CLUSTER", "SLOTS"}, {"CLUSTER", "SHARDS"},
+                                         {"CLUSTER", "NODES"}};
+enum Position : std::uint8_t {
+  info_reply,
+  cluster_info_reply,
+  settings_reply,
+  id_reply,
+  slots_reply,
+  shards_reply,
+  nodes_reply
+};
+
+ServerCommands describe_primary(const Topology& topology) {
+  ServerCommands commands = {{"INFO", "replication", "keyspace", "server"}};
+  if (topology.nodes.empty()) commands.push_back({"PUBSUB", "NUMSUB", "__sentinel__:hello"});
+  if (topology.has_atomic_migrations) commands.push_back({"CLUSTER", "GETSLOTMIGRATIONS"});
+  return commands;
+}
+
+bool has_atomic_migrations(std::string_view info) {
+  constexpr std::uint64_t first_release = 9, largest = 1'000;
+  const auto version = info_value(info, "valkey_version");
+  return runs_module(info) ||
+         parse_number(version.substr(0, version.find('.')), largest).value_or(0) >= first_release;
+}
+
+bool lists_open_migration(const Reply& reply) {
+  const auto* jobs = std::get_if<Reply::Array>(&reply.value);
+  return jobs != nullptr && std::ranges::any_of(*jobs, [](const Reply& job) {
+           const auto* state = value_of(job, "state");
+           const auto text = state == nullptr ? "success" : reply_text(*state);
+           return text != "success" && text != "failed" && text != "cancelled";
+         });
+}
+
+std::uint64_t subscriber_count(const Reply& reply) {
+  const auto entries = entries_of(reply);
+  const auto* count = entries.empty() ? nullptr : std::get_if<std::int64_t>(&entries.front().second->value);
+  return count == nullptr || *count < 0 ? 0 : static_cast<std::uint64_t>(*count);
+}
+
+}  // namespace
+
+std::vector<ServerRequest> Monitor::step(Instant now, const Settings& settings, std::uint64_t& last_id) {
+  if (!round_ && now >= next_round_) begin_round(now, settings);
+  std::vector<ServerRequest> requests;
+  while (round_ && round_->in_flight.empty()) {
+    auto& round = *round_;
+    const auto send = [&](const ServerAddress& server, const ServerCommands& commands) {
+      round.in_flight[++last_id] = server;
+      requests.push_back({last_id, server, commands});
+    };
+    if (round.stage == Stage::cluster && round.topology) {
+      round.stage = Stage::primaries;
+      for (const auto& shard : round.topology->shards) send(shard.primary, describe_primary(*round.topology));
+    } else if (round.stage == Stage::cluster && !round.candidates.empty()) {
+      send(round.candidates.front(), describe_cluster);
+      round.candidates.pop_front();
+    } else if (round.stage == Stage::primaries) {
+      round.stage = Stage::replicas;
+      for (const auto& replica : round.unknown_replicas) send(replica, describe_server);
+    } else {
+      finish_round(now);
+    }
+  }
+  return requests;
+}
+
+bool Monitor::on_response(const ServerResponse& response) {
+  if (!round_) return false;
+  const auto request = round_->in_flight.extract(response.id);
+  if (request.empty()) return false;
+  switch (round_->stage) {
+    case Stage::cluster: on_cluster(request.mapped(), response); break;
+    case Stage::primaries: on_primary(request.mapped(), response); break;
+    case Stage::replicas: on_replica(request.mapped(), response); break;
+  }
+  return true;
+}
+
+void Monitor::read_again_after(Instant change) {
+  if (round_began_ <= change) next_round_ = std::min(next_round_, change + milliseconds(1));
+}
+
+std::optional<Duration> Monitor::silence(Instant now) const {
+  constexpr Duration recent = seconds(5);
+  if (!topology_ || now < topology_->read_at + recent) return std::nullopt;
+  return now - topology_->read_at;
+}
+
+void Monitor::begin_round(Instant now, const Settings& settings) {
+  round_began_ = now;
+  auto& candidates = round_.emplace(Round{settings}).candidates;
+  const auto add = [&](const ServerAddress& server) {
+    if (std::ranges::count(candidates, server) == 0 && candidates.size() < most_servers)
+      candidates.push_back(server);
+  };
+  if (last_informant_) add(*last_informant_);
+  for (std::size_t i = 0; topology_ && i < topology_->shards.size(); ++i) add(topology_->shards[i].primary);
+  std::ranges::for_each(settings.servers, add);
+}
+
+void Monitor::finish_round(Instant now) {
+  if (round_->topology) {
+    topology_ = std::move(round_->topology);
+    topology_->read_at = round_began_;
+    last_error_.clear();
+  }
+  const auto is_empty_peer = [&](const ServerAddress& server) {
+    return round_->empty_peers.contains(server);
+  };
+  source_is_gone_ = !topology_ && std::ranges::all_of(round_->settings.servers, is_empty_peer);
+  std::erase_if(peers_, [&](const auto& peer) { return round_began_ > peer.second.seen_at + peer_lifetime; });
+  round_.reset();
+  ++completed_rounds_;
+  next_round_ = now + (topology_ ? round_interval : interval_without_topology);
+}
+
+void Monitor::on_cluster(const ServerAddress& server, const ServerResponse& response) {
+  const auto fail = [&](std::string_view reason) { last_error_ = server.text() + std::string(reason); };
+  if (!response.is_complete(describe_cluster.size())) return fail(": " + response.error);
+  if (note_if_peer(server, response)) return;
+  const auto& replies = response.replies;
+  const auto info = reply_text(replies[info_reply]);
+  if (is_plain(replies[cluster_info_reply])) {
+    if (!runs_module(info)) return on_standalone(server, info);
+    return fail(
+        " is of a set, which cannot be followed: to join it, name the same servers as its swim.follow");
+  }
+  // CONFIG GET may be forbidden, and Redis 6.2 has no CLUSTER SHARDS.
+  for (const auto required : {info_reply, cluster_info_reply, id_reply, slots_reply, nodes_reply}) {
+    if (const auto error = reply_error(replies[required]); !error.empty())
+      return fail(": " + std::string(error));
+  }
+  auto shards = parse_shards(replies[slots_reply], server);
+  if (!shards || shards->empty()) return fail(" knows of no slots");
+  auto& topology = round_->topology.emplace();
+  topology.shards = std::move(*shards);
+  topology.shards_reply = replies[shards_reply];
+  topology.ports = outside_ports(topology.shards_reply);
+  topology.nodes_text = reply_text(replies[nodes_reply]);
+  topology.nodes = parse_nodes(topology.nodes_text);
+  topology.runs_module = runs_module(info);
+  topology.has_atomic_migrations = has_atomic_migrations(info);
+  topology.is_configured_alike = topology.runs_module && is_configured_alike(replies[settings_reply]);
+  keep_vanished_shards(topology);
+  last_informant_ = server;
+}
+
+// A standalone primary is treated as the only shard of a cluster.
+void Monitor::on_standalone(const ServerAddress& server, std::string_view info) {
+  if (info_value(info, "role") != "master") {
+    const auto primary = parse_address(std::string(info_value(info, "master_host")) + ":" +
+                                       std::string(info_value(info, "master_port")));
+    if (primary && round_->tried_primaries.insert(*primary).second) round_->candidates.push_front(*primary);
+    return;
+  }
+  auto& shard = round_->topology.emplace().shards.emplace_back();
+  shard.primary = server;
+  shard.id = "0000000000000000000000000000000000000001";
+  shard.slots.set();
+  last_informant_ = server;
+}
+
+void Monitor::on_primary(const ServerAddress& server, const ServerResponse& response) {
+  for (auto& shard : round_->topology->shards) {
+    if (shard.primary != server || response.replies.empty()) continue;
+    shard.ip = response.ip;
+    add_primary_info(shard, reply_text(response.replies.front()));
+    if (!shard.answers) continue;
+    shard.is_migrating = lists_open_migration(response.replies.back());
+    round_->topology->sentinels = subscriber_count(response.replies.back());
+    for (const auto& replica : shard.replicas) {
+      const auto peer =
+          std::ranges::find_if(peers_, [&](const auto& one) { return one.second.address == replica; });
+      if (peer != peers_.end() && round_began_ < peer->second.seen_at + peer_lifetime / 2) continue;
+      if (round_->unknown_replicas.size() < most_servers) round_->unknown_replicas.insert(replica);
+    }
+  }
+}
+
+void Monitor::on_replica(const ServerAddress& server, const ServerResponse& response) {
+  if (!response.is_complete(describe_server.size()) || note_if_peer(server, response)) return;
+  if (round_->topology->nodes.empty()) round_->topology->native_replicas.push_back(server);
+}
+
+// Returns true for any server that runs the module and cannot be the source, even if it belongs to another standby.
+bool Monitor::note_if_peer(const ServerAddress& server, const ServerResponse& response) {
+  const auto& replies = response.replies;
+  const auto info = reply_text(replies[info_reply]), cluster = reply_text(replies[cluster_info_reply]);
+  if (!runs_module(info)) return false;
+  const auto id = module_node_id(info) ? module_node_id(info) : NodeId::parse(reply_text(replies[id_reply]));
+  const bool may_be_alike =
+      is_configured_alike(replies[settings_reply]) || !reply_error(replies[settings_reply]).empty();
+  const bool waits = may_be_alike && info_number(cluster, "cluster_slots_assigned") != slot_count;
+  if (waits && key_count(info) == 0 && info_value(info, "loading") == "0") round_->empty_peers.insert(server);
+  if (!id || *id == round_->settings.self) return true;
+  // A member of another cluster that has kept its own swim.follow says "nobody-yet" for a moment at each start.
+  const auto followed = info_value(cluster, "swim_follows");
+  if (!waits && (followed.empty() || (followed == "nobody-yet" && !may_be_alike))) return false;
+  const auto* name = value_of(replies[settings_reply], "swim.cluster-name");
+  if ((name == nullptr || reply_text(*name) == round_->settings.cluster_name) && peers_.size() < most_servers)
+    peers_[*id] = {{response.ip.empty() ? server.host : response.ip, server.port}, round_began_};
+  return true;
+}
+
+// A server that refuses CONFIG GET may belong to a cluster that is only to be followed, and must not be joined.
+bool Monitor::is_configured_alike(const Reply& settings) const {
+  const auto* value = value_of(settings, "swim.follow");
+  const auto theirs = value == nullptr ? std::nullopt : parse_addresses(reply_text(*value));
+  const auto& own = round_->settings.servers;
+  return theirs && std::set(theirs->begin(), theirs->end()) == std::set(own.begin(), own.end());
+}
+
+// Slots that the source no longer lists are on their way here. Meanwhile clients must not get a map with a gap.
+void Monitor::keep_vanished_shards(Topology& next) const {
+  if (!topology_) return;
+  for (auto shard : topology_->shards) {
+    const auto replaces = [&](const Shard& other) {
+      return other.id == shard.id || (other.slots & shard.slots).any();
+    };
+    shard.answers = false;
+    if (std::ranges::none_of(next.shards, replaces)) next.shards.push_back(std::move(shard));
+  }
+}
+
+}  // namespace vswim::core::source

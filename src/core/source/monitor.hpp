@@ -1,0 +1,83 @@
+// Reads the topology of the source cluster once a second, and finds the other servers that follow it. It does no I/O.
+//
+// A round has three stages: it asks known servers until one describes the cluster, then each primary, and then those replicas
+// of the primaries that it does not know yet.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "base/time.hpp"
+#include "core/source/requests.hpp"
+#include "core/source/topology.hpp"
+
+namespace vswim::core::source {
+
+class Monitor {
+ public:
+  struct Settings {
+    std::vector<ServerAddress> servers;  // of the source
+    NodeId self;
+    std::string cluster_name;
+  };
+
+  struct Peer {
+    ServerAddress address;
+    Instant seen_at;
+  };
+
+  // Returns the requests to send now. Their ids follow `last_id`, which is advanced.
+  std::vector<ServerRequest> step(Instant now, const Settings& settings, std::uint64_t& last_id);
+  bool on_response(const ServerResponse& response);  // Returns false if the request was not the monitor's.
+  void read_again_after(
+      Instant change);  // The next round begins early if the last one began before this time.
+  Instant next_deadline() const { return round_ ? Instant::never() : next_round_; }
+
+  const std::optional<Topology>& topology() const { return topology_; }
+  std::optional<Duration> silence(Instant now) const;  // the age of the topology, if that is out of date
+  const std::string& last_error() const { return last_error_; }
+  std::uint64_t completed_rounds() const { return completed_rounds_; }
+  // Other servers with the module that follow the same source, or wait for a place. They belong in one cluster with this one.
+  const std::map<NodeId, Peer>& peers() const { return peers_; }
+  // Every server of the settings runs the module and has no keys, so there is nothing to follow or to lose.
+  bool source_is_gone() const { return source_is_gone_; }
+
+ private:
+  enum class Stage : std::uint8_t { cluster, primaries, replicas };
+  struct Round {
+    Settings settings;
+    Stage stage = Stage::cluster;
+    std::deque<ServerAddress> candidates{};     // for describing the cluster
+    std::set<ServerAddress> tried_primaries{};  // that standalone replicas have named
+    std::set<ServerAddress> unknown_replicas{}, empty_peers{};
+    std::map<std::uint64_t, ServerAddress> in_flight{};
+    std::optional<Topology> topology{};
+  };
+
+  void begin_round(Instant now, const Settings& settings);
+  void finish_round(Instant now);
+  void on_cluster(const ServerAddress& server, const ServerResponse& response);
+  void on_standalone(const ServerAddress& server, std::string_view info);
+  void on_primary(const ServerAddress& server, const ServerResponse& response);
+  void on_replica(const ServerAddress& server, const ServerResponse& response);
+  bool note_if_peer(const ServerAddress& server, const ServerResponse& response);
+  bool is_configured_alike(const Reply& settings) const;
+  void keep_vanished_shards(Topology& next) const;
+
+  std::optional<Round> round_;
+  std::optional<Topology> topology_;
+  std::map<NodeId, Peer> peers_;
+  std::optional<ServerAddress> last_informant_;
+  std::string last_error_;
+  Instant round_began_{}, next_round_{};
+  std::uint64_t completed_rounds_ = 0;
+  bool source_is_gone_ = false;
+};
+
+}  // namespace vswim::core::source

@@ -1,0 +1,180 @@
+#include "core/source/server_state.hpp"
+
+#include <algorithm>
+#include <limits>
+
+#include "core/metadata.hpp"
+#include "core/source/resp.hpp"
+
+namespace vswim::core::source {
+
+namespace {
+
+constexpr std::uint64_t largest_number = std::numeric_limits<std::int64_t>::max();
+
+// The fields of a line are: id, ip:port@bus[,hostname], flags, primary, ping, pong, epoch, link state, and any number of slots.
+constexpr std::size_t address_field = 1, flags_field = 2, primary_field = 3, link_field = 7,
+                      first_slot_field = 8;
+
+std::string_view without_return(std::string_view line) {
+  return line.ends_with('\r') ? line.substr(0, line.size() - 1) : line;
+}
+
+std::vector<std::vector<std::string_view>> node_fields(std::string_view text) {
+  std::vector<std::vector<std::string_view>> lines;
+  for (const auto line : split(text, '\n')) {
+    if (auto fields = split(without_return(line), ' '); fields.size() >= first_slot_field)
+      lines.push_back(std::move(fields));
+  }
+  return lines;
+}
+
+std::string_view client_address(std::string_view field) { return field.substr(0, field.find('@')); }
+
+NodeLine parse_node(const std::vector<std::string_view>& fields) {
+  const auto flags = split(fields[flags_field], ',');
+  const auto has = [&](std::string_view flag) { return std::ranges::count(flags, flag) > 0; };
+  NodeLine node;
+  node.address = client_address(fields[address_field]);
+  node.primary_id = fields[primary_field];
+  node.is_self = has("myself");
+  node.is_replica = has("slave");
+  node.is_alive = !has("fail") && !has("fail?") && !has("noaddr") && !has("handshake") &&
+                  fields[link_field] == "connected";
+  for (std::size_t i = first_slot_field; i < fields.size(); ++i) {
+    if (const auto range = parse_range(fields[i])) add_range(node.slots, *range);
+    node.has_open_slots = node.has_open_slots || fields[i].starts_with('[');
+  }
+  return node;
+}
+
+}  // namespace
+
+std::string_view info_value(std::string_view info, std::string_view name) {
+  for (const auto line : split(info, '\n')) {
+    if (line.size() > name.size() && line.starts_with(name) && line[name.size()] == ':')
+      return without_return(line).substr(name.size() + 1);
+  }
+  return {};
+}
+
+std::uint64_t info_number(std::string_view info, std::string_view name) {
+  return parse_number(info_value(info, name), largest_number).value_or(0);
+}
+
+std::uint64_t key_count(std::string_view info) {
+  std::uint64_t keys = 0;
+  for (const auto line : split(info, '\n')) {
+    if (!line.starts_with("db") || line.find(":keys=") == std::string_view::npos) continue;
+    const auto fields = line.substr(line.find('=') + 1);
+    keys += parse_number(fields.substr(0, fields.find_first_of(",\r")), largest_number).value_or(0);
+  }
+  return keys;
+}
+
+bool runs_module(std::string_view info) { return !info_value(info, "swim_role").empty(); }
+
+std::optional<NodeId> module_node_id(std::string_view info) {
+  return NodeId::parse(info_value(info, "swim_node_id"));
+}
+
+// The offset 0 would make the version unknown, and no command is as short as one byte.
+DataVersion stream_position(std::string_view history, std::uint64_t offset) {
+  return {std::string(history), 0, std::max<std::uint64_t>(offset, 1)};
+}
+
+bool has_reached(const DataVersion& copy, const DataVersion& position) {
+  const Age age = compare(copy, position);
+  return age == Age::equal || age == Age::newer;
+}
+
+std::optional<DataVersion> primary_position(std::string_view info) {
+  const auto offset = parse_number(info_value(info, "master_repl_offset"), largest_number);
+  if (info_value(info, "role") != "master" || !offset) return std::nullopt;
+  return stream_position(info_value(info, "master_replid"), *offset);
+}
+
+std::optional<ServerAddress> parse_address(std::string_view text) {
+  constexpr std::size_t longest_host = 255;
+  const auto colon = text.rfind(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  auto host = text.substr(0, colon);
+  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
+  const auto port =
+      parse_number(text.substr(colon + 1), std::numeric_limits<std::uint16_t>::max()).value_or(0);
+  if (host.empty() || !plain_name(host, longest_host) || host.find_first_of("/;") != std::string_view::npos ||
+      port == 0)
+    return std::nullopt;
+  return ServerAddress{std::string(host), static_cast<std::uint16_t>(port)};
+}
+
+std::optional<std::vector<ServerAddress>> parse_addresses(std::string_view text) {
+  std::string list(text);
+  std::ranges::replace_if(
+      list, [](char c) { return c <= ' '; }, ',');
+  std::vector<ServerAddress> servers;
+  for (const auto word : split(list, ',')) {
+    if (word.empty()) continue;
+    const auto address = parse_address(word);
+    if (!address) return std::nullopt;
+    servers.push_back(*address);
+  }
+  return servers;
+}
+
+std::string addresses_text(const std::vector<ServerAddress>& servers) {
+  std::string text;
+  for (const auto& server : servers) text += (text.empty() ? "" : ",") + server.text();
+  return text;
+}
+
+std::vector<NodeLine> parse_nodes(std::string_view text) {
+  std::vector<NodeLine> nodes;
+  for (const auto& fields : node_fields(text)) nodes.push_back(parse_node(fields));
+  return nodes;
+}
+
+std::string nodes_as_seen_by(std::string_view text, const std::string& id, const ServerAddress& address,
+                             const std::string& primary_id) {
+  constexpr std::string_view self_flag = "myself,";
+  std::string result;
+  bool is_listed = false;
+  for (auto fields : node_fields(text)) {
+    if (fields[flags_field].starts_with(self_flag)) fields[flags_field].remove_prefix(self_flag.size());
+    if (client_address(fields[address_field]) == address.text()) {
+      is_listed = true;
+      fields.resize(first_slot_field);
+      fields.front() = id;
+      fields[flags_field] = "myself,slave";
+      fields[primary_field] = primary_id;
+      fields[link_field] = "connected";
+    }
+    for (const auto field : fields) result.append(field).append(" ");
+    result.back() = '\n';
+  }
+  if (!is_listed)
+    result += id + " " + address.text() + "@0 myself,slave " + primary_id + " 0 0 0 connected\n";
+  return result;
+}
+
+std::optional<ServerState> parse_server_state(const Reply& info, const Reply& nodes) {
+  const auto text = reply_text(info);
+  if (info_value(text, "role").empty()) return std::nullopt;
+  ServerState state;
+  state.runs_module = runs_module(text);
+  state.position = primary_position(text);
+  state.is_standalone = is_plain(nodes);
+  if (state.is_standalone) {
+    (state.position ? state.slots : state.slots_of_others).set();
+    return state;
+  }
+  state.nodes = parse_nodes(reply_text(nodes));
+  for (const auto& node : state.nodes) {
+    (node.is_self ? state.slots : state.slots_of_others) |= node.slots;
+    state.has_open_slots = state.has_open_slots || (node.is_self && node.has_open_slots);
+  }
+  if (std::ranges::none_of(state.nodes, &NodeLine::is_self)) return std::nullopt;
+  return state;
+}
+
+}  // namespace vswim::core::source

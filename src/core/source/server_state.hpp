@@ -1,0 +1,57 @@
+// Parses what one server says about itself in INFO and CLUSTER NODES.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/ids.hpp"
+#include "core/commands/reply.hpp"
+#include "core/data/data_version.hpp"
+#include "core/engine.hpp"
+#include "core/slots/slot_ranges.hpp"
+
+namespace vswim::core::source {
+
+// The value of a field of INFO or CLUSTER INFO. It is empty if there is no such field.
+std::string_view info_value(std::string_view info, std::string_view name);
+std::uint64_t info_number(std::string_view info, std::string_view name);
+std::uint64_t key_count(std::string_view info);
+bool runs_module(std::string_view info);
+std::optional<NodeId> module_node_id(std::string_view info);
+
+// A place in a replication stream. It has no term, because the terms of two clusters cannot be compared.
+DataVersion stream_position(std::string_view history, std::uint64_t offset);
+bool has_reached(const DataVersion& copy, const DataVersion& position);
+std::optional<DataVersion> primary_position(
+    std::string_view info);  // There is none unless the server is a primary.
+
+std::optional<ServerAddress> parse_address(std::string_view text);
+// The addresses are separated by commas or white space. There is no result if any of them is malformed.
+std::optional<std::vector<ServerAddress>> parse_addresses(std::string_view text);
+std::string addresses_text(const std::vector<ServerAddress>& servers);
+
+struct NodeLine {  // of CLUSTER NODES
+  std::string address, primary_id;
+  SlotSet slots;
+  bool is_self = false, is_replica = false, is_alive = false;
+  bool has_open_slots = false;  // Some are being migrated key by key.
+};
+std::vector<NodeLine> parse_nodes(std::string_view text);
+// Rewrites the reply to CLUSTER NODES as if it came from a replica with this id and address.
+std::string nodes_as_seen_by(std::string_view text, const std::string& id, const ServerAddress& address,
+                             const std::string& primary_id);
+
+// A standalone primary counts as the owner of all slots.
+struct ServerState {
+  bool is_standalone = false, runs_module = false, has_open_slots = false;
+  std::optional<DataVersion> position;  // Only a primary has one.
+  SlotSet slots, slots_of_others;
+  std::vector<NodeLine> nodes;
+};
+// The arguments are the replies to INFO replication swim and to CLUSTER NODES.
+std::optional<ServerState> parse_server_state(const Reply& info, const Reply& nodes);
+
+}  // namespace vswim::core::source

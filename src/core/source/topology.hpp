@@ -1,0 +1,56 @@
+// The shards of the source cluster, as its own servers describe them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/time.hpp"
+#include "core/source/ports.hpp"
+#include "core/source/server_state.hpp"
+
+namespace vswim::core::source {
+
+struct Shard {
+  ServerAddress primary;
+  std::string id;  // of the primary
+  std::string ip;  // of the primary, which may be known by a host name
+  SlotSet slots;
+  // The following comes from the primary itself, and is empty unless it has answered.
+  bool answers = false;
+  std::string history, former_history;
+  std::uint64_t offset = 0, keys = 0;
+  std::vector<ServerAddress> replicas;  // that are connected, with or without the module
+  std::string unsupported_redis;        // its version, if Valkey does not know all of its commands and dumps
+  bool is_migrating = false;            // An atomic slot migration is under way.
+
+  bool continues(std::string_view other) const {
+    return !other.empty() && (history == other || former_history == other);
+  }
+};
+
+struct Topology {
+  std::vector<Shard> shards;
+  std::vector<NodeLine> nodes;  // A standalone source has none.
+  std::string nodes_text;       // the reply to CLUSTER NODES
+  Reply shards_reply;           // the reply to CLUSTER SHARDS
+  OutsidePorts ports{};
+  bool runs_module = false, has_atomic_migrations = false;
+  bool is_configured_alike =
+      false;  // It runs the module with the same swim.follow, so this server belongs to it.
+  std::vector<ServerAddress> native_replicas{};  // of a standalone primary
+  std::uint64_t sentinels = 0;
+  Instant read_at{};  // Nothing in this topology is older.
+
+  const Shard* with_id(std::string_view id) const;
+  const Shard* with_primary(const ServerAddress& primary) const;
+};
+
+// Parses the reply to CLUSTER SLOTS. A server that does not know its own address gets the host of `asked`.
+std::optional<std::vector<Shard>> parse_shards(const Reply& slots, const ServerAddress& asked);
+// Adds what its primary says in INFO replication keyspace server.
+void add_primary_info(Shard& shard, std::string_view info);
+
+}  // namespace vswim::core::source

@@ -1,0 +1,254 @@
+#include "sim/cutover/cutover_run.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/cutover/clients.hpp"
+#include "sim/cutover/connections.hpp"
+#include "sim/nemesis.hpp"
+
+namespace vswim::sim {
+
+namespace {
+
+constexpr Duration recovery_timeout = seconds(120), time_to_settle = seconds(15);
+
+class CutoverRun {
+ public:
+  CutoverRun(const RunSettings& settings, Cluster::Tracer tracer)
+      : rng_(settings.seed),
+        shards_(rng_.below(4)),
+        machines_(std::max<std::size_t>(shards_, 1) + rng_.below(shards_ + 3)),
+        tracer_(tracer),
+        cluster_({.seed = rng_.next(), .clock_error_ppm = settings.clock_error_ppm, .slots = shards_ > 0},
+                 std::move(tracer)),
+        source_(cluster_, shards_, Rng(rng_.next())),
+        clients_(cluster_, source_) {
+    connect_to_source(cluster_, source_);
+    const auto profile = draw_profile(rng_, cluster_.settings().lease_ttl);
+    weather_ = profile.weather;
+    result_.seed = settings.seed;
+    result_.conditions = "cutover shards=" + std::to_string(shards_) +
+                         " servers=" + std::to_string(machines_) + " " + profile.name;
+  }
+
+  RunResult run(Duration faults) {
+    const bool is_forced = rng_.chance(500'000);
+    result_.conditions += is_forced ? " forced" : " orderly";
+    cluster_.run_for(seconds(3));
+    follow_through_faults(faults);
+    if (become_ready()) is_forced ? take_over_by_force() : take_over_in_order();
+    result_.violations = cluster_.oracle().violations;
+    result_.coverage = cluster_.oracle().coverage;
+    result_.hash = cluster_.oracle().hash();
+    result_.events = cluster_.scheduler().executed();
+    result_.virtual_time = cluster_.now() - WorldTime{};
+    return std::move(result_);
+  }
+
+ private:
+  // ---- faults ----
+
+  NodeIndex any_member() { return static_cast<NodeIndex>(rng_.below(cluster_.size())); }
+  SourceCluster::Server& any_source() { return source_.servers()[rng_.below(source_.servers().size())]; }
+  void run_up_to(std::uint64_t ms) {
+    cluster_.run_for(milliseconds(static_cast<std::int64_t>(rng_.below(ms))));
+  }
+  void tell(const std::string& text) {
+    if (tracer_) tracer_(cluster_.now(), 0, "operator: " + text);
+  }
+
+  // Half of the servers start with a dump of the source, as in a migration in place.
+  void add_server() {
+    const auto& replica = any_source();
+    cluster_.add_node(replica.engine && rng_.chance(500'000) ? std::optional(replica.engine->image())
+                                                             : std::nullopt);
+  }
+
+  void cut_from_source(NodeIndex member) {
+    for (const auto& server : source_.servers()) cluster_.cut(member, source_.index_of(server));
+  }
+
+  void move_a_slot() {
+    source_.move_slot(clients_.keys()[rng_.below(clients_.keys().size())], any_source().shard);
+  }
+
+  void disturb() {
+    switch (const auto lot = rng_.below(10); lot) {
+      case 0: return cluster_.crash(any_member());
+      case 1:
+        return cluster_.restart(
+            any_member(),
+            {.with_data = rng_.chance(800'000), .exact_data = rng_.chance(500'000), .loading = {}});
+      case 2: return cluster_.isolate(any_member());
+      case 3: return cut_from_source(any_member());
+      case 4: return source_.fail_over(any_source().shard, false);
+      case 5: return move_a_slot();
+      case 6: return source_.stop(any_source());
+      case 7: return source_.start(any_source());
+      default: return cluster_.heal();
+    }
+  }
+
+  void follow_through_faults(Duration faults) {
+    cluster_.network().set_weather(weather_);
+    const WorldTime end =
+        cluster_.now() +
+        Duration{static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(faults.ns / 2)))};
+    while (cluster_.size() < machines_ || cluster_.now() < end) {
+      cluster_.size() == 0 || (cluster_.size() < machines_ && rng_.chance(600'000)) ? add_server()
+                                                                                    : disturb();
+      run_up_to(rng_.chance(300'000) ? 1 : 3'000);
+    }
+  }
+
+  void repair_standby() {
+    cluster_.heal();
+    cluster_.network().set_weather({});
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (!cluster_.node(index).alive()) cluster_.restart(index);
+    }
+  }
+
+  // ---- the operator ----
+
+  std::string ask(std::vector<std::string> words) {
+    const NodeIndex index = any_member();
+    words.insert(words.begin(), "FOLLOW");
+    return cluster_.call(index, std::move(words)).value_or("no reply");
+  }
+
+  bool expect(const std::string& what, const std::function<bool()>& holds) {
+    if (cluster_.wait_until(holds, recovery_timeout, milliseconds(500))) return true;
+    cluster_.oracle().violations.add("liveness", "all", cluster_.now(), what + ": " + ask({}));
+    return false;
+  }
+
+  // The operator stops the native replicas, and waits until every server has its place.
+  bool become_ready() {
+    tell("repairs everything");
+    repair_standby();
+    for (auto& server : source_.servers())
+      server.announced.any() ? source_.start(server) : source_.stop(server);
+    const auto is_placed = [&](NodeIndex index) {
+      return cluster_.node(index).membership().members.size() == machines_ &&
+             cluster_.node(index).engine().report(cluster_.now()).link_up;
+    };
+    return expect("the standby becomes ready", [&] {
+      for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+        if (!is_placed(index)) return false;
+      }
+      return ask({}).starts_with("+READY");
+    });
+  }
+
+  bool serves_everything() {
+    core::SlotSet served;
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (!cluster_.serves(index)) continue;
+      for (std::size_t slot = 0; slot < core::slot_count; ++slot)
+        served[slot] = served[slot] || cluster_.node(index).core().routing().served[slot];
+    }
+    return served.all();
+  }
+
+  // A promoted server has the only complete copy until its replicas have caught up, as any primary has. So that one is spared.
+  void strike_during_takeover() {
+    const NodeIndex victim = any_member();
+    const auto lot = rng_.below(5);
+    if (cluster_.node(victim).engine().role() == EngineRole::primary) return;
+    tell("strikes " + node_name(victim) + " with fault " + std::to_string(lot));
+    if (lot == 0) cluster_.crash(victim);
+    if (lot == 1) cut_from_source(victim);
+    if (lot == 2) cluster_.pause_main(victim, milliseconds(static_cast<std::int64_t>(rng_.below(4'000))));
+    if (lot == 3) cluster_.isolate(victim);
+  }
+
+  void take_over_in_order() {
+    tell("TAKEOVER");
+    cluster_.node(any_member()).command({"FOLLOW", "TAKEOVER"}, {});
+    cluster_.run_for(microseconds(static_cast<std::int64_t>(rng_.below(30'000))));
+    strike_during_takeover();
+    run_up_to(8'000);
+    repair_standby();
+    if (!expect("the takeover completes",
+                [&] { return serves_everything() || (ask({"TAKEOVER"}) == "+OK" && serves_everything()); }))
+      return;
+    ++cluster_.oracle().coverage.cutovers;
+    clients_.expect(clients_.acknowledged());
+    cluster_.run_for(time_to_settle);
+    if (shards_ == 0)
+      return;  // A standalone primary serves at once when it is started, of which the tool warns.
+    tell("restarts an old primary as it was");
+    auto& old = *source_.owner_of(0);
+    source_.stop(old);
+    source_.start(old);
+    cluster_.run_for(seconds(5));
+  }
+
+  void take_over_by_force() {
+    tell("starts the native replicas");
+    for (auto& server : source_.servers()) source_.start(server);
+    cluster_.run_for(seconds(3));
+    const NodeIndex outcast = any_member();
+    if (rng_.chance(500'000)) {  // A spare takes the place of this server, whose copy grows old.
+      cluster_.isolate(outcast);
+      cut_from_source(outcast);
+      run_up_to(25'000);
+    }
+    move_a_slot();
+    run_up_to(1'000);
+    tell("loses touch with the source");
+    cluster_.heal();
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) cut_from_source(index);
+    cluster_.run_for(seconds(1));
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (rng_.chance(400'000)) cluster_.restart(index);
+    }
+    cluster_.run_for(time_to_settle);
+    const auto newest = clients_.newest_at_followers();
+    clients_.allow_two_writers(true);
+    const auto reply = ask({"TAKEOVER", "FORCE"});
+    tell("TAKEOVER FORCE: " + reply);
+    if (!reply.starts_with("+OK, but writes") &&
+        reply.find("no server that answers has a copy") == std::string::npos)
+      cluster_.oracle().violations.add("liveness", "all", cluster_.now(),
+                                       "a forced takeover replies " + reply);
+    if (!reply.starts_with("+OK") ||
+        !expect("the forced takeover completes", [&] { return serves_everything(); }))
+      return;
+    ++cluster_.oracle().coverage.cutovers;
+    if (reply.find("keys on two servers") == std::string::npos) clients_.expect(newest);
+    let_source_return();
+  }
+
+  void let_source_return() {
+    const std::size_t shard = any_source().shard;
+    for (auto& server : source_.servers()) {
+      if (server.shard == shard && server.is_primary()) source_.stop(server);
+    }
+    source_.fail_over(shard, true);
+    tell("reaches the source again");
+    cluster_.heal();
+    cluster_.run_for(time_to_settle);
+    clients_.allow_two_writers(false);
+    cluster_.run_for(seconds(1));
+  }
+
+  Rng rng_;
+  std::size_t shards_, machines_;  // Without shards, a set follows a standalone primary.
+  Cluster::Tracer tracer_;
+  Cluster cluster_;
+  SourceCluster source_;
+  CutoverClients clients_;
+  Weather weather_;
+  RunResult result_;
+};
+
+}  // namespace
+
+RunResult run_cutover_seed(const RunSettings& settings, Cluster::Tracer tracer) {
+  return CutoverRun(settings, std::move(tracer)).run(settings.safety);
+}
+
+}  // namespace vswim::sim

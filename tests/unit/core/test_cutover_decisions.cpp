@@ -1,0 +1,142 @@
+// The formats of a cutover, and its decisions: who follows which shard, who takes which slots, and whom the fence closes.
+#include <catch2/catch_test_macros.hpp>
+
+#include "core/cutover/coordinator.hpp"
+#include "core/cutover/fence.hpp"
+#include "core/cutover/placement.hpp"
+
+namespace vswim::core::cutover::decisions {
+namespace {
+
+NodeId node(char digit) { return NodeId::parse(std::string(40, digit)).value_or(NodeId{}); }
+SlotSet slots(const char* list) { return parse_slot_list(list).value_or(SlotSet{}); }
+
+Report follower(const char* primary, std::uint64_t offset, const char* listed, const char* with_keys) {
+  Report report{.id = 1, .primary = primary, .version = source::stream_position("history", offset)};
+  report.slots = slots(listed);
+  report.with_keys = slots(with_keys);
+  return report;
+}
+
+template <class Kind>
+Kind passed_on(const Kind& message, bool with_further_fields) {
+  return std::get<Kind>(decode_message(encode_message(message, with_further_fields)).value_or(Kind{}));
+}
+
+ServerResponse server_with(const std::string& info, const std::string& own_slots,
+                           const std::string& other_nodes = "") {
+  return {0,
+          {Reply::bulk(info),
+           Reply::bulk("a a:1@1 myself,master - 0 0 1 connected " + own_slots + "\n" + other_nodes),
+           Reply::bulk("")},
+          ""};
+}
+
+}  // namespace
+
+TEST_CASE("the record and the messages of release 95ba3dd keep their form") {
+  const CutoverRecord record{{{"::1", 7001}, slots("3-9,11")}, true};
+  CHECK(record_text(record) == "TAKEN ::1 7001 3-9,11");
+  CHECK(parse_cutover_record(record_text(record)) == record);
+  for (const char* bad : {"", "TAKING a 1", "TAKING a 0 1", "TAKING a 1 9-3", "GONE a 1 3", "TAKING a b 1 3"})
+    CHECK_FALSE(parse_cutover_record(bad));
+  CHECK(encode_message(Request{7, Stage::paused, true, false, record.source}, false) ==
+        "vc1 outside? 7 2 1 0");
+  const Report report{8, Stage::complete, true, 99, true, "a:1", "why \n not", "loss", {"note"}, seconds(1)};
+  CHECK(encode_message(report, false) == "vc1 outside 8 3 1 99 1 a:1 why   not\nloss\nnote");
+  CHECK(encode_message(passed_on(report, false), false) == encode_message(report, false));
+  CHECK(passed_on(Report{}, false).primary.empty());
+  CHECK(passed_on(Report{.id = 1, .notes = std::vector(1'000, std::string(1'000, 'x'))}, true).id == 1);
+  for (const char* bad : {"vc1 outside? 1 9 0 0", "vc1 outside? 1 1 0", "vc1 outside 1 1 1 1 1",
+                          "vc1 cutover", "vc1 status 1", ""})
+    CHECK_FALSE(decode_message(bad));
+}
+
+TEST_CASE("the source record and the further fields of messages are read as they were written") {
+  const SourceRecord record{FollowedShard{{"::1", 7001}, slots("3-9")}, {{"a", 1}, {"b", 2}}, true};
+  CHECK(parse_source_record(record_text(record) + " later=1") == record);
+  CHECK(parse_source_record(record_text(SourceRecord{})) == SourceRecord{});
+  const auto request =
+      passed_on(Request{7, Stage::complete, false, true, record.followed, record.servers}, true);
+  CHECK((request.assignment == record.followed && request.demote_to == record.servers));
+  auto sent = follower("a:1", 5, "0-9", "1,3");
+  sent.lag = milliseconds(80);
+  const auto report = passed_on(sent, true);
+  CHECK((report.lag == sent.lag && report.version == sent.version && report.slots == sent.slots &&
+         report.with_keys == sent.with_keys));
+}
+
+TEST_CASE("the newest copy takes over, even from a server that does not know its primary") {
+  Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")}, {node('2'), follower("a:1", 6, "0-9", "1")}};
+  CHECK(choose_successors(reports, {}, slots("0-9")).shards.begin()->first == node('2'));
+  reports[node('3')] = follower("", 7, "", "1");
+  CHECK(choose_successors(reports, {}, slots("0-9")).shards ==
+        std::map<NodeId, FollowedShard>{{node('3'), {{"a", 1}, slots("0-9")}}});
+}
+
+TEST_CASE("a slot goes to the follower that has its keys") {
+  const Reports reports{{node('1'), follower("a:1", 5, "0-4", "0,1")},
+                        {node('2'), follower("b:1", 5, "5-8", "1,2,5")}};
+  const auto chosen = choose_successors(reports, {}, slots("0-9"));
+  CHECK(chosen.shards.at(node('1')).slots == slots("0-1,3-4"));
+  CHECK(chosen.shards.at(node('2')).slots == slots("2,5-8"));
+  CHECK(chosen.divided == slots("1"));
+  CHECK(chosen.without_copy == slots("9"));
+}
+
+TEST_CASE("the coordinator lets no shard go on before all have reached a stage, and aborts at an error") {
+  Coordinator coordinator(1, false, Instant{});
+  const Coordinator::Input input{
+      Instant{}, {node('1'), node('2')}, slots("0-9"), {}, [](const Reports&) { return ""; }};
+  const auto report = [&](char from, Stage reached, const char* error = "") {
+    coordinator.on_report(node(from),
+                          {.id = 1, .reached = reached, .primary = std::string("a:") + from, .error = error});
+    return coordinator.step(input).requests;
+  };
+  CHECK(coordinator.step(input).requests.size() == 2);
+  CHECK(report('1', Stage::none).empty());
+  CHECK(report('2', Stage::none).at(1).second.goal == Stage::prepared);
+  CHECK(report('1', Stage::prepared).empty());
+  CHECK(report('2', Stage::prepared).at(1).second.goal == Stage::paused);
+  CHECK(report('1', Stage::paused).empty());
+  CHECK(report('2', Stage::none, "no").at(0).second.abort);
+  REQUIRE(coordinator.outcome() != nullptr);
+  CHECK(coordinator.outcome()->error == "ERR nothing has changed: no");
+}
+
+TEST_CASE("a spare server goes to a shard that nobody follows, but never the only copy") {
+  source::Topology topology;
+  for (const char* id : {"a", "b", "c"}) {
+    topology.shards.emplace_back().id = id;
+    topology.shards.back().answers = true;
+  }
+  std::vector<Group> groups{{{}, node('1'), "a"}, {{}, node('2'), "b"}};
+  CHECK(assign_spares(groups, topology).empty());
+  CHECK(neediest_shards(groups, topology).at(0)->id == "c");
+  groups[0].replicas = {node('3')};
+  CHECK(assign_spares(groups, topology) == std::map<NodeId, std::string>{{node('3'), "c"}});
+  groups[0].has_copy = false;
+  CHECK(assign_spares(groups, topology).empty());
+  groups[0].has_copy = true;
+  topology.shards[0].answers = false;
+  CHECK(assign_spares(groups, topology).empty());
+}
+
+TEST_CASE("the fence finds and closes whoever has the slots, and spares the way back") {
+  const Fence::OwnShard own{slots("0-9"), "own", [](const NodeId&) { return false; }};
+  const ServerAddress old{"old", 1}, other{"other", 1}, successor{"successor", 1};
+  const std::string primary = "role:master\nmaster_repl_offset:1\n";
+  Fence fence(old, {old, other});
+  CHECK(fence.next_target() == old);
+  CHECK(fence.on_probe(other, server_with(primary, "10", "b successor:1@1 master - 0 0 1 connected 0-9"), own)
+            .empty());
+  CHECK(fence.next_target() == successor);
+  CHECK(fence.on_probe(successor, server_with(primary, "0-9"), own).back().front() == "QUIT");
+  CHECK(fence.on_probe(successor, server_with(primary + "swim_role:primary\n", "0-9"), own).front().at(1) ==
+        "DELSLOTSRANGE");
+  for (const auto& server : {old, other, successor})
+    CHECK(fence.on_probe(server, server_with(primary + "master_replid2:own\n", "0-9"), own).empty());
+  CHECK_FALSE(fence.next_target());
+}
+
+}  // namespace vswim::core::cutover::decisions
