@@ -3,7 +3,7 @@
 
 A seed draws the deployment and the operator's mistakes. Clients write to every server all the time, so a second primary shows as
 lost writes. The findings are an acknowledged write that is missing after a migration, a crash, and a tool that never says Done.
-The mistakes lose no data by themselves: a primary is only restarted cleanly, and only if it keeps files.
+The mistakes lose no data by themselves: a primary is restarted only if it keeps files, and killed only if it syncs each write.
 """
 import argparse
 import contextlib
@@ -26,6 +26,7 @@ from switch_operator import Operator
 from test_follow import follows
 from tiers import PRESENT
 
+MISTAKES = ("early takeover", "restart", "restart", "kill", "kill", "new configuration", "old configuration", "failover")
 TAGS = ("b", "a")  # one in each half of the slots
 REDIS = ("redis-6.2", "redis-7.0", "redis-7.2")
 STALL_LIMIT_S = 60 * LIMIT_FACTOR  # The tool has no new advice for so long.
@@ -47,7 +48,7 @@ def draw(rng):
     version, kind = rng.choice(sorted(PRESENT)), rng.choice(("plain", "sentinel", "cluster"))
     source = rng.choice((version, rng.choice(REDIS)))
     return Deployment(
-        kind, 1 if kind == "cluster" else rng.randint(1, 3), rng.choice(("dumps", "dumps", "everysec", "none")),
+        kind, 1 if kind == "cluster" else rng.randint(1, 3), rng.choice(("dumps", "dumps", "everysec", "always", "none")),
         source if (SERVERS / source).exists() else version, version, kind == "plain" and rng.random() < 0.3,
     )  # fmt: skip
 
@@ -105,9 +106,30 @@ class Run:
             return False
         return not is_primary(server) or self.deployment.files != "none"
 
+    def survives_a_kill(self, primary):
+        """With Sentinels, or with the module, a replica might take over without the last writes."""
+        return primary.native and self.deployment.files == "always" and self.deployment.kind != "sentinel"
+
+    def fail_over(self, replica):
+        """The source hands over to a replica without the module, and the operator's files are kept up to date."""
+        primary = next((server for server in self.servers if server.native and is_primary(server) and follows(replica, server)), None)
+        if primary is None or self.deployment.kind == "sentinel":
+            return
+        if self.deployment.kind == "cluster":
+            attempt(replica, "CLUSTER", "FAILOVER")
+        else:
+            host = replica.config.get("replica-announce-ip", replica.host)
+            attempt(primary, "FAILOVER", "TO", host, replica.port, "TIMEOUT", 3000)
+        if not happens(lambda: is_primary(replica) and not is_primary(primary), 8 * LIMIT_FACTOR):
+            return
+        for other in self.servers if self.deployment.kind == "plain" else ():
+            if other.native and other is not replica:
+                attempt(other, "REPLICAOF", *replica.address)
+        self.operator.note_primaries()
+
     def make_mistake(self, back):
         operator, server = self.operator, self.rng.choice(self.servers.servers)
-        mistake = self.rng.choice(("early takeover", "restart", "restart", "kill", "new configuration", "old configuration"))
+        mistake = self.rng.choice(MISTAKES)
         if mistake == "early takeover":
             operator.run_tool(*["--back"] * back, "--takeover")
         elif not self.may_restart(server):
@@ -115,9 +137,11 @@ class Run:
         elif mistake == "restart" and not (back and "replicaof" in server.config and is_primary(server)):
             operator.stop(server)
             server.start()
-        elif mistake == "kill" and not is_primary(server):
+        elif mistake == "kill" and (not is_primary(server) or (not back and self.survives_a_kill(server))):
             server.kill()
             server.start()
+        elif mistake == "failover" and not back and server.native and not is_primary(server):
+            self.fail_over(server)
         elif mistake == "new configuration" and not back and server.native and server in operator.lines:
             operator.with_module(server)
         elif mistake == "old configuration" and not back and not any("The slots are here" in text for text in operator.told):

@@ -137,8 +137,12 @@ class Operator:
                     path.unlink()
 
     def begin(self):
-        """Before each migration the files say what the servers are, as after CONFIG REWRITE."""
-        self.old_primaries, self.lines = [server for server in self.servers if is_primary(server)], {}
+        self.lines = {}
+        self.note_primaries()
+
+    def note_primaries(self):
+        """The files then say what the servers are, as after CONFIG REWRITE."""
+        self.old_primaries = [server for server in self.servers if is_primary(server)]
         for server in self.servers if self.as_set else ():
             server.config["replicaof"] = "{} {}".format(*self.old_primaries[0].address)
         for server in self.old_primaries:
