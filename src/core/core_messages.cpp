@@ -136,12 +136,13 @@ std::optional<DataVersion> version_after(const Fields& f, std::size_t count) {
 }
 
 std::optional<CoreMessage> decode_restart_notice(const ShardId& shard, const Fields& f) {
-  const auto version = version_after(f, 2);
-  if (!version) return std::nullopt;
+  const auto ancestor = f.size() == 4 ? ShardId::parse(f[3]) : ShardId{};
+  const auto version = f.size() == 4 ? parse_version(f[2]) : version_after(f, 2);
+  if (!version || !ancestor) return std::nullopt;
   const auto loaded = parse_number(f[0], number_max);
   const auto keys = parse_number(f[1], number_max);
   if (!loaded || !keys) return std::nullopt;
-  return RestartNotice{shard, *loaded, *keys, *version};
+  return RestartNotice{shard, *loaded, *keys, *version, *ancestor};
 }
 
 std::optional<CoreMessage> decode_offset_answer(const ShardId& shard, const Fields& f) {
@@ -200,7 +201,8 @@ std::string encode(const CoreMessage& message) {
           },
           [&](const RestartNotice& m) {
             return line("restart?", m.shard,
-                        number(m.loaded_offset) + " " + number(m.keys) + version_field(m.version));
+                        number(m.loaded_offset) + " " + number(m.keys) + version_field(m.version) +
+                            (m.ancestor.is_nil() ? "" : " " + m.ancestor.hex()));
           },
           [&](const RestartAnswer& m) {
             return line("restart", m.shard,

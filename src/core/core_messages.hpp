@@ -33,6 +33,8 @@ struct RestartNotice {  // the logged primary came back and asks its replicas be
   std::uint64_t loaded_offset = 0;
   std::uint64_t keys = 0;
   DataVersion version{};
+  ShardId
+      ancestor{};  // If it is not nil, `version` is that of a file of this shard, which a takeover has replaced.
 };
 struct RestartAnswer {
   ShardId shard;

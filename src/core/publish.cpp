@@ -69,7 +69,7 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
   info.lacks_room = lacks_room(m);
   info.loaded_reign = standing_reign(m);
   info.compares_versions = true;
-  info.loads_files = is_loading_files(m);
+  info.loads_files = m.engine.report.loading;
   if (m.primary_here) info.origin = m.engine.report.origin;
   info.resumed = m.primary_here && cutover::resumed_from_file(m);
   info.deaf = status::is_deaf(m);

@@ -122,24 +122,19 @@ void on_module(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
 }
 void on_config(Ctx*, ServerEvent, std::uint64_t, void*) { host().settings_changed(); }
 void on_saving(Ctx*, ServerEvent, std::uint64_t what, void*) { host().saving(what); }
+void on_fork(Ctx*, ServerEvent, std::uint64_t, void*) { host().forked(); }
 void on_shutdown(Ctx*, ServerEvent, std::uint64_t, void*) { host().shutting_down(); }
 
 bool subscribe(Ctx* ctx) {
   const Api& api = loaded->api;
   const std::pair<ServerEvent, EventFunction> events[] = {
-      {event::event_loop, on_loop},
-      {event::client_change, on_client},
-      {event::flush_db, on_flush},
-      {event::loading, on_loading},
-      {event::role_changed, on_role},
-      {event::replica_change, on_role},
-      {event::primary_link_change, on_role},
-      {event::config, on_config},
-      {event::module_change, on_module},
-      {event::shutdown, on_shutdown},
-      {event::cron_loop, on_beat},
-      {event::saving, on_saving},
-      {event::swap_db, on_swap},
+      {event::event_loop, on_loop},          {event::client_change, on_client},
+      {event::flush_db, on_flush},           {event::loading, on_loading},
+      {event::role_changed, on_role},        {event::replica_change, on_role},
+      {event::primary_link_change, on_role}, {event::config, on_config},
+      {event::module_change, on_module},     {event::shutdown, on_shutdown},
+      {event::cron_loop, on_beat},           {event::saving, on_saving},
+      {event::fork_child, on_fork},          {event::swap_db, on_swap},
   };
   for (const auto& [which, function] : events) {
     if (api.SubscribeToServerEvent(ctx, which, function) != api_ok) return false;

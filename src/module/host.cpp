@@ -63,7 +63,7 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
       waiting_(api, ctx, clients_, callbacks.waiting, [this] { loop_.wake(); }),
       keys_(api, seeded().next()),
       core_(settings_.for_core(), keys_.counts(), runtime::instant_now(), seeded()),
-      engine_(api, ctx, log_),
+      engine_(api, ctx, log_, [this] { loop_.wake(); }),
       fence_(api, ctx, clients_, log_),
       filter_(api, ctx, commands_, clients_, core_.routing(), situation_, fence_, access_, names_,
               {[this](const ClientState& client) {
@@ -135,8 +135,7 @@ bool Host::start_node(std::string& error) {
   node_ = runtime::Node::start(
       settings, [this] { loop_.wake(); }, error);
   if (!node_) return false;
-  engine_.remember_histories(std::filesystem::path(settings.directory) /
-                             (settings.state_file + ".histories"));
+  engine_.remember_histories(std::filesystem::path(settings.directory) / settings.state_file);
   engine_.aof_marks.open(std::filesystem::path(settings.directory) / (settings.state_file + ".marks"),
                          std::string(settings_.server().text("appenddirname")),
                          std::string(settings_.server().text("appendfilename")));
@@ -210,6 +209,7 @@ void Host::work(Instant now) {
   if (signal != 0 && graceful_.state() == GracefulEnd::State::running) shut_down_on_signal(now, signal);
   feed_core(now);
   if (!imported_.empty() && actions_.empty()) {
+    engine_.sync_imported_keys();
     report_engine(now);  // the offset behind the keys written
     for (const auto& answer : std::exchange(imported_, {}))
       core_.on_imported(now, answer.transfer, answer.error);
@@ -247,7 +247,8 @@ void Host::feed_core(Instant now) {
            std::holds_alternative<contract::MembershipChanged>(event);
   });
   const auto answers = outside_.take_answers();
-  if ((report_wanted_ || fresh || !answers.empty()) && actions_.empty()) report_engine(now);
+  if ((report_wanted_ || reported_.has_unsynced_imports || fresh || !answers.empty()) && actions_.empty())
+    report_engine(now);
   for (const auto& answer : answers) core_.on_response(now, answer);
   for (const contract::Event& event : events) {
     if (security_.keyrings().on_event(event)) continue;

@@ -93,7 +93,11 @@ class Host {
     engine_.mark_aof();       // appendonly may be on again by the next beat
     access_.users_changed();  // requirepass
   }
-  void saving(std::uint64_t what) { orderly_end_.on_saving(what); }
+  void forked() { engine_.note_uncounted_writes(); }
+  void saving(std::uint64_t what) {
+    orderly_end_.on_saving(what);
+    engine_.on_saving(what, settings_.dump_path());
+  }
   bool abort_shutdown();  // False: none is being prepared.
   void shutting_down();
   bool has_ended() const { return ended_; }

@@ -268,6 +268,10 @@ class Operator:
 
         self.take_down(self.running(), fail, starting=self.servers)
 
+    def partial_power_cycle(self, server):
+        """All servers lose power, and this one stays down."""
+        self.take_down(self.running(), self.with_machine, starting=[other for other in self.servers if other is not server])
+
     def readdress(self, server):
         self.stop(server)
         server.port = take_port()

@@ -31,7 +31,7 @@ WITH_TARGET = {
     "failover": 4, "save": 3, "rewrite": 1, "slow_saves": 2, "fail_save": 1, "disconnect": 1,
     "erase": 1, "break_link": 1, "slow_loads": 1, "toggle_aof": 1, "short_backlog": 0.5, "prefer": 0.5, "replace": 1,
     "stop_if_ok": 1, "lose_if_ok": 1, "replace_if_ok": 2, "fail_disk": 3, "fail_disk_if_ok": 1,
-    "stop_now": 1, "stop_now_if_ok": 1, "power_failure": 2,
+    "stop_now": 1, "stop_now_if_ok": 1, "power_failure": 2, "partial_power_cycle": 3,
 }  # fmt: skip
 IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must not cause an outage.
 WITH_NUMBER = {"start": 6, "migrate": 3, "mend_disk": 2}

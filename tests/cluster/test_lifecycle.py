@@ -31,6 +31,16 @@ PINNED = {
         shards=0 replicas=2 files=everysec confirmed=no
         wait 1
         power_failure primary 0""",
+    "writes_without_a_backlog": """
+        shards=0 replicas=1 arbiters=1 files=dumps confirmed=no
+        save primary 0
+        save replica 0
+        wait 1
+        partial_power_cycle replica 0
+        wait 8
+        save primary 0
+        wait 1
+        power_cycle""",
     "empty_replica_among_lost_servers": """
         shards=0 replicas=1 arbiters=1 files=dumps seeds=first
         wipe replica 0

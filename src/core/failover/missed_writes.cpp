@@ -26,9 +26,10 @@ void note_missed_writes(Machine& m) {
   if (!s.since && !std::ranges::includes(s.down, down)) s.since = m.engine.report.offset;
   if (down.empty()) s.since.reset();
   s.down = std::move(down);
-  if (!s.since || m.engine.report.offset <= *s.since || !m.due(s.next_try)) return;
+  const auto& engine = m.engine.report;
+  if (!s.since || (engine.offset <= *s.since && !engine.has_uncounted_writes) || !m.due(s.next_try)) return;
   const DataVersion version = m.copy.version();
-  if (!version.known()) return;
+  if (!version.known() || (engine.has_uncounted_writes && version.term == 0)) return;
   const std::string key(served_key);
   write_log(
       m, {{key, version_text(version), m.log.revision(key)}},

@@ -1,6 +1,7 @@
 // The restart rule in time: a logged primary that comes back asks its replicas before it takes up its right;
 // a replica that may stand does so at once, by the ordinary compare-and-set. Decisions are in restart_rule.
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/mutation.hpp"
@@ -36,6 +37,28 @@ bool lost_all(const Machine& m) {
   return came_back_empty(has.keys, has.loaded.offset);
 }
 
+bool has_file_of_ancestor(const Machine& m) {
+  return m.copy.grade() == CopyGrade::unverified && !m.copy.belongs_to_shard() &&
+         m.engine.report.loaded.known();
+}
+
+// The file of an ancestor can be compared only with another file of the same shard.
+std::pair<DataVersion, DataVersion> own_and_primary_version(const Machine& m, const RestartNotice& notice) {
+  if (notice.ancestor.is_nil()) return {m.copy.version(), notice.version};
+  if (has_file_of_ancestor(m) && m.engine.report.loaded_of == notice.ancestor)
+    return {m.engine.report.loaded, notice.version};
+  return {m.copy.version(), {}};
+}
+
+// A file without keys may be older than the data of a replica that has not answered.
+bool goes_on_empty(const Machine& m) {
+  const auto is_silent = [&](const NodeId& node) {
+    return node != m.view.self() && !m.restart.answers.contains(node);
+  };
+  return lost_all(m) ||
+         (m.engine.report.keys == 0 && std::ranges::any_of(m.view.members_of(m.view.own_shard()), is_silent));
+}
+
 void open_gate(Machine& m) {
   const char* why = std::exchange(m.restart.resumes, nullptr);
   m.restart.open = true;
@@ -68,7 +91,7 @@ bool renew(Machine& m, bool empty) {
 // The log says so anew: a replica that was asked long ago, and stood still since, cannot take over any more.
 void resume(Machine& m, const char* why) {
   if (VSWIM_RULE(restart_renews)) {
-    m.restart.resumes = renew(m, lost_all(m)) ? why : nullptr;
+    m.restart.resumes = renew(m, goes_on_empty(m)) ? why : nullptr;
     return;
   }
   m.restart.resumes = why;
@@ -83,6 +106,10 @@ void ask(Machine& m, const std::vector<NodeId>& peers) {
   for (const auto& peer : peers) {
     RestartNotice notice{m.view.own_shard(), has.loaded.offset, has.keys};
     if (accepts_versions(m, peer)) notice.version = version;
+    if (accepts_versions(m, peer) && has_file_of_ancestor(m)) {
+      notice.version = m.engine.report.loaded;
+      notice.ancestor = m.engine.report.loaded_of.value_or(ShardId{});
+    }
     m.send(peer, notice);
   }
 }
@@ -247,15 +274,18 @@ void named_in_this_life(Machine& m) {
 
 void on_named_anew(Machine& m) { m.restart.announced_by.reset(); }
 
-void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& notice) {
+void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& received) {
+  RestartNotice notice = received;
+  DataVersion version;
+  std::tie(version, notice.version) = own_and_primary_version(m, received);
   const auto& named = m.log.primaryship();
   const auto* sender = m.view.member(from);
   if (notice.shard != m.view.own_shard() || sender == nullptr || sender->shard != notice.shard) return;
   if (!named || named->node != from || !m.engine.known || m.engine.report.loading) return;
   const bool empty = came_back_empty(notice.keys, notice.loaded_offset);
   const auto& report = m.engine.report;
-  const RestartRival own{m.copy.version(), report.offset, report.keys,
-                         m.copy.is_current() || keeps_confirmed(m), has_confirmed(m)};
+  const RestartRival own{version, report.offset, report.keys, m.copy.is_current() || keeps_confirmed(m),
+                         has_confirmed(m) && !supersedes(m.log.served(), version)};
   const bool counts = m.copy.grade() >= grade_against_restarted(empty);
   const Age age = age_beside_primary(own, notice.version);
   const bool has_more = age == Age::newer || (empty && own.version.known());

@@ -20,7 +20,8 @@ struct RestartRival {
   DataVersion version;
   std::uint64_t offset = 0, keys = 0;  // They decide if a version is unknown.
   bool ran_on = false;                 // It was in sync with that primary, and has not restarted since.
-  bool saved_confirmed = false;        // It has loaded a file with all writes that were confirmed.
+  bool saved_confirmed =
+      false;  // It has loaded a file with all writes that were confirmed, and has missed none since.
 };
 Age age_beside_primary(const RestartRival& own, DataVersion primary);
 // Whether a replica that is eligible takes over from that primary.

@@ -49,10 +49,12 @@ SlotSet taking(const Machine& m, const ImportRegister& reg) {
   });
 }
 
-// The slots are nobody's here again, and the register says so until nobody asks and the copy is gone.
+// The slots are the source's again, and the register says so until nobody asks and the copy is gone. Their entries say it for good,
+// because a file may still have the copy.
 void give_up(Machine& m, const JobId& id, const ImportRegister& reg, ImportJob& job) {
   job.ended_because = job.error.empty() ? "Connection lost to source: it has ended the migration" : job.error;
-  auto batch = slot_batch(m, taking(m, reg), [](Slot, const SlotEntry& entry) { return given_up(entry); });
+  auto batch =
+      slot_batch(m, taking(m, reg), [&](Slot, const SlotEntry& entry) { return lost(entry, reg.source); });
   auto after = reg;
   after.stage = ImportStage::abandoned;
   batch.push_back(register_write(m, id, after));
@@ -162,6 +164,8 @@ void step_copying(Machine& m, const JobId& id, const ImportRegister& reg, Import
 void step_replicating(Machine& m, const JobId& id, const ImportRegister& reg, ImportJob& job) {
   if (m.holds.failover) return;
   if ((!replicated(m, job) && !m.due(job.replicate_until)) || !in_sync_have(m, job.offset)) return;
+  // The source deletes its keys once the slots are active here, even after a power loss.
+  if (m.engine.report.has_unsynced_imports && !m.due(job.mark_at + replicate_limit)) return;
   job.phase = ImportPhase::activating;
   activate(m, id, reg, job);
 }
@@ -206,7 +210,7 @@ SlotSet going(const Machine& m, const SlotSet& slots) {
   return found;
 }
 
-// Once nothing is left the register says so: keys that come into these slots later are nobody's copy.
+// Once nothing is left the register says so.
 void drop_copy(Machine& m, const JobId& id, const ImportRegister& reg, ImportJob& job) {
   if (reg.stage != ImportStage::abandoned || reg.session == 0 || !m.every(drop_interval, job.next_drop))
     return;

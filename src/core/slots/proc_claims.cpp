@@ -58,6 +58,7 @@ void give_up_slots(Machine& m, SlotJob job, const ShardId& winner) {
   job.remove &= ~being_given_up(m);
   if (job.remove.none()) return;
   job.compared = true;
+  job.moved_to = winner;
   const auto slots = slots_text(job.remove, ranges_named_max);
   const auto to = " to " + m.name_of(winner);
   const auto left = with_keys(m, job.remove);

@@ -33,8 +33,10 @@ struct SlotJob {
   SlotSet add, remove;
   std::optional<SlotChange> change;
   std::optional<HandOver> hand_over;
-  bool compared = false;             // claims lost to a higher one: compared anew before it is tried again
-  std::optional<ShardId> lost_to;    // and their keys go once the log is cleared (rule I21)
+  bool compared = false;           // claims lost to a higher one: compared anew before it is tried again
+  std::optional<ShardId> lost_to;  // and their keys go once the log is cleared (rule I21)
+  std::optional<ShardId>
+      moved_to;  // key by key: keys that are left stay, but none come back from an old file
   std::uint64_t keys_only_here = 0;  // how many of these keys no migration has copied to that shard
   std::optional<CommandTicket> client;
   Instant limit;

@@ -15,7 +15,8 @@ SlotEntry after(const Machine& m, const SlotJob& job, Slot slot, SlotEntry entry
     return next_claim(std::max({m.claim_seen(slot), entry.claim, floor}));
   };
   if (job.remove[slot] && entry.state != SlotState::none) {
-    entry = job.lost_to ? lost(entry, *job.lost_to) : given_up(entry);
+    const auto taker = job.lost_to || m.counts.keys[slot] > 0 ? job.lost_to : job.moved_to;
+    entry = taker ? lost(entry, *taker) : given_up(entry);
   }
   if (job.add[slot] && !state_owns(entry.state)) entry = {SlotState::active, claim(0), {}};
   if (!job.change || job.change->slot != slot || !may_change(*job.change, entry)) return entry;

@@ -52,6 +52,8 @@ std::string voters_text(const Cluster& cluster, const Facts& word) {
     if (voter.role == VoterRole::witness) text += " (witness)";
     if (!voter.answers) text += " (MISSING)";
   }
+  if (word.stalled && !word.majority && !word.leads)
+    text += "; the missing ones may have changed this list since";
   return text;
 }
 

@@ -52,8 +52,8 @@ void AofMarks::open(const std::string& path, const std::string& folder, const st
 }
 
 std::uint64_t AofMarks::length_of_last_part() const {
-  const auto manifest = read_manifest();
-  return manifest ? size_of(folder_ / manifest->parts.rbegin()->second).value_or(0) : 0;
+  const auto part = last_part();
+  return part ? size_of(*part).value_or(0) : 0;
 }
 
 void AofMarks::note_load() {
@@ -86,8 +86,8 @@ std::vector<AofMarks::Mark> AofMarks::read() const {
   return marks;
 }
 
-// Nobody waits for the disk. Another thread has it keep a first mark, without which a power loss would leave none that fits,
-// and the mark of a new term or role, without which the file would compare wrongly with those of the replicas.
+// Nobody waits for the disk. A first mark is synced at once, because a power loss would otherwise leave none that fits. So is the
+// mark of a new term or role, without which the file would compare wrongly with those of the replicas.
 bool AofMarks::write(const Mark& mark, bool first) {
   std::string text = std::to_string(mark.number) + ' ' + mark.age.shard.hex();
   for (const auto number :
@@ -107,11 +107,26 @@ bool AofMarks::write(const Mark& mark, bool first) {
   runtime::FileDescriptor file(::open(path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
   const auto at = static_cast<off_t>(line_of(mark.number, first) * line_bytes);
   if (::pwrite(file.get(), line.data(), line_bytes, at) != static_cast<ssize_t>(line_bytes)) return false;
-  const bool busy = syncs_.valid() && syncs_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
   const auto kind = [](const Mark& one) { return std::tie(one.age.reign, one.age.of_primary, one.boot); };
-  if ((first || kind(mark) != kind(last_)) && !busy)
-    syncs_ = std::async([written = std::move(file)] { ::fsync(written.get()); });
+  is_unsynced_ = !first && kind(mark) == kind(last_);
+  if (!is_unsynced_) sync_.request({.file = path_, .with_folder = first});
   return true;
+}
+
+// The offset after the newest mark is only estimated, from the commands in the file. That is too low by all that the stream
+// carries besides, so the marks on disk must not be older than the file itself may be.
+void AofMarks::sync_if_due() {
+  const auto now = std::chrono::steady_clock::now();
+  if (!is_unsynced_ || now < next_sync_) return;
+  is_unsynced_ = false;
+  next_sync_ = now + std::chrono::seconds(1);
+  sync_.request({path_});
+}
+
+std::optional<std::filesystem::path> AofMarks::last_part() const {
+  const auto manifest = read_manifest();
+  if (!manifest) return std::nullopt;
+  return folder_ / manifest->parts.rbegin()->second;
 }
 
 std::optional<AofManifest> AofMarks::read_manifest() const {
@@ -158,6 +173,7 @@ std::optional<AofMarks::Found> AofMarks::find() const {
 
 // The time of a file is too coarse to show every change, so the manifest is also read when the last part has changed.
 bool AofMarks::look() {
+  sync_if_due();
   std::error_code missing;
   const auto time = std::filesystem::last_write_time(manifest_path_, missing);
   const bool as_before = manifest_ && time == manifest_time_ &&

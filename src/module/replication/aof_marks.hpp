@@ -3,15 +3,16 @@
 // what it had then. After a power loss either file may be the older one, so marks of many ages are kept.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
-#include <future>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/ids.hpp"
 #include "module/replication/aof_files.hpp"
+#include "runtime/background_sync.hpp"
 
 namespace vswim::module {
 
@@ -51,7 +52,8 @@ class AofMarks {
   void mark(const DataAge& age, std::uint64_t unwritten);
   // The server has stopped appending or fails to, so the file may lack writes that this primary has sent.
   void close();
-  bool failed() const { return failed_; }  // the disk did not take the last one
+  std::optional<std::filesystem::path> last_part() const;  // the file to which the server appends
+  bool failed() const { return failed_; }                  // the disk did not take the last one
 
   bool survives_power_loss = false;  // The server syncs each write before it sends it to a replica.
   std::uint64_t boot = this_boot();
@@ -77,6 +79,7 @@ class AofMarks {
   bool find_end(bool anew);
   void write_waiting();
   bool write(const Mark& mark, bool first);
+  void sync_if_due();
 
   std::string path_, name_;
   std::filesystem::path folder_, manifest_path_;
@@ -88,7 +91,9 @@ class AofMarks {
   Mark last_;
   std::optional<Mark> waiting_;
   bool failed_ = false;
-  std::future<void> syncs_;
+  runtime::BackgroundSync sync_;
+  std::chrono::steady_clock::time_point next_sync_;
+  bool is_unsynced_ = false;
 };
 
 }  // namespace vswim::module

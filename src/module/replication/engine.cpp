@@ -9,6 +9,7 @@
 #include "module/commands/rewriting.hpp"
 #include "module/server_api/brief_setting.hpp"
 #include "module/server_api/databases.hpp"
+#include "module/server_api/info_number.hpp"
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {
@@ -39,6 +40,7 @@ ReplicationInfo parse_replication(const InfoFields& field) {
   result.is_replica = field("role") == "slave";
   result.link_up = field("master_link_status") == "up";
   result.sync_in_progress = field("master_sync_in_progress") == "1";
+  result.has_backlog = field("repl_backlog_active") != "0";
   result.offset =
       leading_number<std::uint64_t>(field(result.is_replica ? "slave_repl_offset" : "master_repl_offset"));
   const auto down_seconds = leading_number<std::int64_t>(field("master_link_down_since_seconds"));
@@ -195,13 +197,7 @@ void Engine::know(const core::KnowHistory& known) {
 
 bool Engine::has_aof() const { return (api_.GetContextFlags(ctx_) & context_flag::append_only) != 0; }
 
-bool Engine::has_functions() const {
-  ServerInfo* info = api_.GetServerInfo(ctx_, "memory");
-  const char* libraries = api_.ServerInfoGetFieldC(info, "number_of_libraries");
-  const bool any = libraries != nullptr && leading_number<std::uint64_t>(libraries) > 0;
-  api_.FreeServerInfo(ctx_, info);
-  return any;
-}
+bool Engine::has_functions() const { return info_number(api_, ctx_, "memory", "number_of_libraries") > 0; }
 
 // What the server has yet to append. None: the file is not of this data, as after a full sync until it has been written anew.
 std::optional<std::uint64_t> Engine::unwritten_aof() const {
@@ -269,13 +265,45 @@ void Engine::judge_loaded(const ReplicationInfo& info) {
   loaded_of_ = end > 0 ? known : histories_.newest();
   if (end > 0 && (loaded_of_ || histories_.empty())) loaded_version_ = histories_.version_at(history, end);
   // A primary without replicas writes no history into its dump, and old histories are forgotten.
-  if (known || keys() == 0) return;
-  unknown_dump_ms_ = modified_ms(BriefSetting(api_, ctx_, "dbfilename").value());
+  if (known) return;
+  const std::string dump = BriefSetting(api_, ctx_, "dbfilename").value();
+  if (const auto label = dump_label_.read(dump);
+      label && histories_.term_of(label->history) != 0 && (label->has_writes || keys() > 0)) {
+    loaded_version_ = version_of(*label);
+    loaded_of_ = histories_.shard_of(label->history);
+    return;
+  }
+  if (keys() == 0) return;
+  unknown_dump_ms_ = modified_ms(dump);
   const auto dated = histories_.version_of_old_dump(unknown_dump_ms_);
   if (!dated.known()) return;
   unknown_dump_ms_ = 0;
   loaded_version_ = dated;
   loaded_of_ = histories_.newest();
+}
+
+// Writes that were not counted come before every offset that a replica can have in the same term.
+core::DataVersion Engine::version_of(const UncountedData& data) const {
+  if (!data.has_writes) return histories_.version_at(data.history, data.offset);
+  return {data.history, histories_.term_of(data.history), 1};
+}
+
+void Engine::note_uncounted_writes() {
+  if (uncounted_ && !uncounted_->has_writes)
+    uncounted_->has_writes = info_number(api_, ctx_, "persistence", "rdb_changes_since_last_save") > 0;
+}
+
+void Engine::on_saving(std::uint64_t what, const std::string& dump) {
+  if (!uncounted_) return;
+  note_uncounted_writes();
+  what == event::saving_ended ? dump_label_.on_save_ended(dump, *uncounted_)
+                              : dump_label_.on_save_begins(dump);
+}
+
+void Engine::sync_imported_keys() {
+  const auto unwritten = has_aof() ? unwritten_aof() : std::nullopt;
+  if (const auto part = unwritten ? aof_marks.last_part() : std::nullopt)
+    import_sync_.request({*part, size_of(*part).value_or(0) + *unwritten});
 }
 
 void Engine::note_name(const ReplicationInfo& info) {
@@ -302,7 +330,16 @@ core::EngineReport Engine::report(Instant now) {
   report.history = info.history;
   note_name(info);
   if (names_.size() > 1) report.former_names.assign(names_.begin(), names_.end() - 1);
-  report.version = histories_.version_at(info.history, info.offset);
+  if (info.is_replica || info.has_backlog || has_aof() ||
+      loading_) {  // With an append-only file the server counts its writes.
+    uncounted_.reset();
+  } else if (!uncounted_ || uncounted_->history != info.history) {
+    uncounted_ = {info.history, info.offset};
+  }
+  note_uncounted_writes();
+  report.has_uncounted_writes = uncounted_ && uncounted_->has_writes;
+  report.version = uncounted_ ? version_of(*uncounted_) : histories_.version_at(info.history, info.offset);
+  report.has_unsynced_imports = import_sync_.is_busy();
   for (const auto& name : names_) {
     if (!report.origin.known()) report.origin = histories_.origin_of(name);
   }

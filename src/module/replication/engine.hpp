@@ -11,18 +11,20 @@
 #include "base/time.hpp"
 #include "core/engine.hpp"
 #include "module/replication/aof_marks.hpp"
+#include "module/replication/dump_label.hpp"
 #include "module/replication/followers.hpp"
 #include "module/replication/histories.hpp"
 #include "module/replication/refusals.hpp"
 #include "module/replication/rejected_writes.hpp"
 #include "module/server_api/api.hpp"
 #include "module/server_api/log.hpp"
+#include "runtime/background_sync.hpp"
 
 namespace vswim::module {
 
 // What INFO replication says, as far as Core wants it. Pure.
 struct ReplicationInfo {
-  bool is_replica = false, link_up = false, sync_in_progress = false;
+  bool is_replica = false, link_up = false, sync_in_progress = false, has_backlog = true;
   std::uint64_t offset = 0, down_since_ms = 0;
   std::uint32_t replicas = 0, replicas_online = 0;  // connected; of them, those whose first sync is over
   std::string history, former_history, primary_host;
@@ -35,7 +37,9 @@ ReplicationInfo parse_replication(const InfoFields& field);
 
 class Engine {
  public:
-  Engine(const Api& api, Ctx* ctx, const Log& log) : followers(api), api_(api), ctx_(ctx), log_(log) {}
+  // `wake` is called on another thread when there is something new to report.
+  Engine(const Api& api, Ctx* ctx, const Log& log, std::function<void()> wake)
+      : followers(api), api_(api), ctx_(ctx), log_(log), import_sync_(std::move(wake)) {}
 
   Followers followers;
 
@@ -62,7 +66,14 @@ class Engine {
   void set_loading(bool loading) { loading_ = loading; }
   // The data set of this start is complete; the server tells its history only when it goes on.
   void loaded_from_disk() { loaded_ = Loaded::just_now; }
-  void remember_histories(const std::string& path) { histories_.open(path); }
+  void remember_histories(const std::string& state_file) {
+    histories_.open(state_file + ".histories");
+    dump_label_.open(state_file + ".dump");
+  }
+  void
+  note_uncounted_writes();  // This has to run at every fork, because a background save resets the server's counter.
+  void on_saving(std::uint64_t what, const std::string& dump);
+  void sync_imported_keys();  // to the append-only file
   void know(const core::KnowHistory& known);
   RejectedWrites rejected_writes;
   AofMarks aof_marks;
@@ -76,6 +87,7 @@ class Engine {
   void judge_loaded(const ReplicationInfo& info);
   void judge_loaded_aof();
   HistoryOrigin origin_of(const core::KnowHistory& known, const ReplicationInfo& info, bool first) const;
+  core::DataVersion version_of(const UncountedData& data) const;
   bool has_aof() const;
   bool has_functions() const;
   std::optional<std::uint64_t> unwritten_aof() const;
@@ -104,6 +116,9 @@ class Engine {
   std::string own_end_;             // of the link to the primary
   std::vector<std::string> names_;  // as a primary, since it is one: of its history, the present one last
   Histories histories_;
+  std::optional<UncountedData> uncounted_;  // of a primary without a backlog
+  DumpLabel dump_label_;
+  runtime::BackgroundSync import_sync_;
   core::KnowHistory known_;      // the last that Core told
   bool aof_is_undated_ = false;  // No mark fits the file that was loaded.
   bool mark_wanted_ = false;     // that is news

@@ -99,7 +99,7 @@ std::optional<ShardId> Histories::newest() const {
   return known_.empty() ? std::nullopt : std::optional(known_.back().shard);
 }
 
-// A failover waits for no disk: what a power loss takes is believed as without a file.
+// A failover does not wait for the disk.
 bool Histories::save() {
   std::string text;
   for (const auto& [history, shard, term, origin, seen] : known_) {
@@ -113,6 +113,7 @@ bool Histories::save() {
   }
   if (path_.empty()) return false;
   unsaved_ = !runtime::replace_file(path_, text, runtime::Lasts::process_death);
+  if (!unsaved_) sync_.request({.file = path_, .with_folder = true});
   return !unsaved_;
 }
 

@@ -12,6 +12,7 @@
 
 #include "base/ids.hpp"
 #include "core/data/data_version.hpp"
+#include "runtime/background_sync.hpp"
 
 namespace vswim::module {
 
@@ -64,6 +65,7 @@ class Histories {
   std::string path_;
   std::deque<Known> known_;  // the newest is the last
   bool unsaved_ = false;
+  runtime::BackgroundSync sync_;
 };
 
 }  // namespace vswim::module

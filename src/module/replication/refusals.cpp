@@ -9,22 +9,13 @@
 
 #include "module/server_api/answer.hpp"
 #include "module/server_api/brief_setting.hpp"
+#include "module/server_api/info_number.hpp"
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {
 namespace {
 
 constexpr Duration recently = seconds(3);
-
-// The number in a field of INFO, also in one such as "errorstat_OOM:count=7". It is 0 if there is no such field.
-std::uint64_t info_number(const Api& api, Ctx* ctx, const char* section, const char* name) {
-  ServerInfo* info = api.GetServerInfo(ctx, section);
-  const char* field = api.ServerInfoGetFieldC(info, name);
-  const std::string_view value = field != nullptr ? field : "";
-  const auto number = leading_number<std::uint64_t>(value.substr(value.find('=') + 1));
-  api.FreeServerInfo(ctx, info);
-  return number;
-}
 
 }  // namespace
 

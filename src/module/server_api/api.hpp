@@ -37,7 +37,7 @@ struct ServerEvent {
 namespace event {
 constexpr ServerEvent role_changed{0, 1}, saving{1, 1}, flush_db{2, 1}, loading{3, 1}, client_change{4, 1},
     shutdown{5, 1}, replica_change{6, 1}, primary_link_change{7, 1}, cron_loop{8, 1}, module_change{9, 1},
-    swap_db{11, 1}, event_loop{15, 1}, config{16, 1}, key{17, 1}, command_succeeded{20, 1},
+    swap_db{11, 1}, fork_child{13, 1}, event_loop{15, 1}, config{16, 1}, key{17, 1}, command_succeeded{20, 1},
     command_failed{21, 1};
 constexpr std::uint64_t loading_rdb_start = 0, loading_aof_start = 1, loading_replica_start = 2,
                         loading_ended = 3, loading_failed = 4;

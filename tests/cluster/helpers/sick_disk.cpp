@@ -1,6 +1,6 @@
 // LD_PRELOAD, for tests only: a disk that is slow or fails when the node's state file (*.swim*) is synced.
 // What to do stands in the file that SICK_DISK names and may change at any time: "slow <ms>", "fail", or
-// nothing.
+// nothing. The path of every file that is synced is appended to the file that SYNCED_FILES names.
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdio.h>
@@ -19,13 +19,18 @@ bool state_file(int file) {
   const ssize_t size = readlink(link, path, sizeof path - 1);
   if (size <= 0) return false;
   path[size] = 0;
+  const char* record = getenv("SYNCED_FILES");
+  if (FILE* synced = record != nullptr ? fopen(record, "ae") : nullptr) {
+    fprintf(synced, "%s\n", path);
+    fclose(synced);
+  }
   return strstr(path, ".swim") != nullptr;
 }
 
 int sync_as_told(int file, const char* name) {
   const auto real = reinterpret_cast<Sync>(dlsym(RTLD_NEXT, name));
   const char* told = getenv("SICK_DISK");
-  if (!told || !state_file(file)) return real(file);
+  if (!state_file(file) || !told) return real(file);
   char word[16] = "";
   long milliseconds = 0;
   if (FILE* orders = fopen(told, "re")) {
