@@ -61,7 +61,8 @@ def measure_lag(source: Server, follower: Server, replica: Server, seconds: floa
         samples["reported"].append(float(follower.cluster_info()["swim_follow_lag_ms"]))
         time.sleep(SAMPLE_INTERVAL_S)
     commands = int(source.fields("INFO", "stats")["total_commands_processed"]) - commands_before
-    return {"commands_per_second": round(commands / seconds), "lag_ms": {name: summary(all_ms) for name, all_ms in samples.items()}}
+    lags = {name: summary(all_ms) for name, all_ms in samples.items()}
+    return {"commands_per_second": round(commands / seconds), "lag_ms": lags}
 
 
 def measure_promotion(follower: Server) -> float:
@@ -89,8 +90,8 @@ def main() -> None:
         replica = Server(sources.folder, "replica", config=plain, version="9.1", native=True).start()
         wait_ready([follower])
         wait_until(lambda: replica.replication()["master_link_status"] == "up", "the plain replica has synced")
-        load = ["-t", "set", "-r", "100000", "-d", "100", "-l", "-q", "-c", "4", "-P", "10", "--rps", str(options.writes_per_second)]
-        with subprocess.Popen([source.program("valkey-benchmark"), "-p", str(source.port), *load], stdout=subprocess.DEVNULL) as writers:
+        load = f"-p {source.port} -t set -r 100000 -d 100 -l -q -c 4 -P 10 --rps {options.writes_per_second}".split()
+        with subprocess.Popen([source.program("valkey-benchmark"), *load], stdout=subprocess.DEVNULL) as writers:
             source.runs_longer_than(2, "the load is steady")
             result = measure_lag(source, follower, replica, options.seconds)
             writers.kill()

@@ -112,7 +112,7 @@ class Run:
 
     def fail_over(self, replica):
         """The source hands over to a replica without the module, and the operator's files are kept up to date."""
-        primary = next((server for server in self.servers if server.native and is_primary(server) and follows(replica, server)), None)
+        primary = next((one for one in self.servers if one.native and is_primary(one) and follows(replica, one)), None)
         if primary is None or self.deployment.kind == "sentinel":
             return
         if self.deployment.kind == "cluster":

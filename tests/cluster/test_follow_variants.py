@@ -98,7 +98,8 @@ def test_there_is_a_way_on_if_all_servers_get_the_module_before_the_takeover(way
     old.call("SET", "key", "value")
     for replica in replicas:
         migrate(replica)
-    wait_until(lambda: any(b"slots=0-16383" in (r.folder / "nodes.conf.swim").read_bytes() for r in replicas), "a log has the source")
+    state_files = [replica.folder / "nodes.conf.swim" for replica in replicas]
+    wait_until(lambda: any(b"slots=0-16383" in file.read_bytes() for file in state_files), "a shard's log has the source")
     for server in reversed(servers.servers):
         server.ask("SET", "key", "last")
         server.terminate()
@@ -119,7 +120,20 @@ def test_there_is_a_way_on_if_all_servers_get_the_module_before_the_takeover(way
     old.start()
     wait_ready(replicas)
     switch(old, "The slots are here.", 1, "--takeover")
-    equal([replica.call("GET", "key") for replica in replicas], ["last"] * 2, "the key")
+    wait_until(lambda: [replica.call("GET", "key") for replica in replicas] == ["last"] * 2, "both have the key")
+
+
+def test_the_way_back_is_not_done_while_a_follower_hides_behind_a_native_replica():
+    source, *replicas = plain_servers(3)
+    for replica in replicas:
+        migrate(replica)
+    ((first, other),) = wait_until(lambda: [pair for pair in (replicas, replicas[::-1]) if follows(pair[1], pair[0])], "a chain")
+    first.terminate()
+    first.wait_exit()
+    first.native = True
+    first.start().call("REPLICAOF", *source.address)
+    wait_until(lambda: follows(first, source) and other.replication()["master_link_status"] == "up", "both replicate again")
+    switch(source, f"as they were before the module: {other.host}:{other.port}", 1, "--back")
 
 
 def test_the_status_of_a_follower_depends_on_its_source():

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What a primary has written after a restart, and what a slot's former owner has in old files, is not mistaken for something else."""
+"""Writes after a restart are recognized as new, and keys in the old files of a slot's former owner as old."""
 import os
 import pathlib
 import subprocess

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A cluster that goes on following another one is a standby: it tracks the source, can be promoted without it, and can fail back."""
+"""A standby cluster tracks its source, can be promoted without it, and can fail back."""
 import json
 import signal
 

@@ -124,12 +124,11 @@ def parse_nodes(text: str) -> list[NodeLine]:
 
 
 def replication_neighbours(replication: dict[str, str]) -> list[str]:
-    """Returns the replicas of a primary, or the primary of a replica."""
-    if replication["role"] != "master":
-        return [f"{replication['master_host']}:{replication['master_port']}"]
+    """Returns the replicas of a server, and its primary if it has one."""
+    primary = [] if replication["role"] == "master" else [f"{replication['master_host']}:{replication['master_port']}"]
     replicas = [dict(field.split("=", 1) for field in text.split(","))
                 for name, text in replication.items() if name.startswith("slave") and text.startswith("ip=")]
-    return [f"{replica['ip']}:{replica['port']}" for replica in replicas]
+    return primary + [f"{replica['ip']}:{replica['port']}" for replica in replicas]
 
 
 def listen_for_sentinels(connection: Connection) -> dict[str, str]:
