@@ -48,6 +48,7 @@ void rebuild(Machine& m) {
                 {m.primary_here, replica, m.is_replica_role(), m.claims.yielding, m.lingering.handed,
                  m.lingering.deleted, m.now - m.settings.lease_ttl, cutover::routes(m), m.takeovers.unheard});
   m.table.slotless = is_slotless(m);
+  m.table.awaits_cutover = cutover::awaits_slots(m);
   m.table.lacks_data = m.lacks_data() && !m.engine.report.loading;
   m.table.hands_over = m.set.heir && !m.set.aborted;
   m.next_loss = m.wake_at(next_loss(m));

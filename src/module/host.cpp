@@ -80,9 +80,8 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
                [this](std::uint64_t client) { transactions_.forget(client); },
                [this](std::string_view key) { return held_.arrives(key); },
                [this] { return graceful_.state() == GracefulEnd::State::handing_over; },
-               [this] {
-                 if (node_) node_->submit(contract::Pulse{situation_.script_silence});
-               }}),
+               [this] { announce_script(); },
+               [this](core::Slot slot) { return listings_.all_keys(slot, runtime::instant_now()); }}),
       run_as_(api, filter_, names_, commands_, clients_, waiting_, callbacks.late_reply),
       detached_(api, ctx, run_as_, waiting_, callbacks.run_due),
       transactions_(api, run_as_, detached_, filter_, access_, clients_, settings_),
@@ -361,14 +360,15 @@ void Host::before_sleep() {
 // A change of role ends every wait in the server's words. Who was answered a moment ago may have sent its
 // next CLUSTER command before what the first one led to is done (MEET right after RESET). Who serves slots
 // waits for nobody. A new primary is followed after a moment at the latest; leaving the old one can wait for
-// as long as a command does.
+// as long as a command does. A follower leaves its source at once, before that can send it an empty data set.
 bool Host::spares_waiting(Instant now) {
   constexpr auto to_follow = milliseconds(300), to_leave = seconds(6);
   const auto ordered = [&](const auto& is) { return std::ranges::any_of(actions_, is); };
   const bool follows =
       ordered([](const auto& action) { return std::holds_alternative<core::Follow>(action); });
-  const bool leaves =
-      ordered([](const auto& action) { return std::holds_alternative<core::Detach>(action); });
+  const bool leaves = !core_.routing().awaits_cutover && ordered([](const auto& action) {
+    return std::holds_alternative<core::Detach>(action);
+  });
   const auto& served = core_.routing().served;
   const bool serves = std::ranges::find(served, true) != served.end();
   if ((!follows && !leaves) || serves || !cluster_.somebody_waits()) {

@@ -163,6 +163,7 @@ class Host {
   void apply_settings(Instant now);
   void apply_to_commands();
   void slots_changed();
+  void announce_script();
   void count_anew();
   void arm(Instant now);
 

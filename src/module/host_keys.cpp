@@ -25,6 +25,10 @@ void Host::listen_to_keys() {
                "the server does not tell of keys");
 }
 
+void Host::announce_script() {
+  if (node_) node_->submit(contract::Pulse{situation_.script_silence});
+}
+
 void Host::swapped() {
   confirmations_.emptied();
   if (!slotless_) count_anew();  // the last writes of a set, on their way to a replica

@@ -62,6 +62,7 @@ class Engine {
   void disconnect_replicas();
   void begin_history();
   const std::string& previous_history() const { return previous_history_; }
+  std::uint64_t previous_history_end() const { return previous_history_end_; }
   core::FeedReport feed() const;
   std::vector<Outgoing> take_outgoing() { return std::exchange(outgoing_, {}); }
   struct Exported {

@@ -69,6 +69,46 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_empty(choice):
         equal(follower.call("DBSIZE"), 1, "the keys of the follower")
 
 
+def test_a_follower_goes_on_holding_back_when_clients_refill_the_source():
+    source, follower = source_and_follower()
+    source.kill()
+    (source.folder / "dump.rdb").unlink()
+    source.start()
+    wait_for_log(follower, "has restarted with")
+    for prefix in "abc":
+        fill(source, prefix)
+    for _ in ("as it runs", "after a restart"):
+        wait_until(lambda: "has 300 keys" in str(follow(follower)["missing"]), "it sees the new keys, and still refuses them")
+        equal(follower.call("DBSIZE"), 200, "the keys of the follower")
+        restart_with_module(follower)
+
+
+def test_a_follower_keeps_its_keys_when_the_source_restarts_from_the_dump_of_its_first_sync():
+    source, follower = plain_servers(2, {"save": '""', "repl-diskless-sync": "no"})
+    migrate(follower)
+    fill(source, "new")
+    wait_until(lambda: follower.call("DBSIZE") == 100, "the follower has all keys")
+    source.kill()
+    source.start()
+    wait_for_log(follower, "has restarted with")
+    equal(follower.call("DBSIZE"), 100, "the keys of the follower")
+
+
+def test_a_forced_takeover_chooses_the_append_only_file_of_the_old_primary():
+    old, follower = plain_servers(2, {"appendonly": "yes", "save": '""'})
+    fill(old, "old")
+    migrate(follower)
+    wait_ready([follower])
+    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "its file is complete")
+    end(follower)
+    fill(old, "new")
+    restart_with_module(old)
+    follower.start()
+    wait_until(lambda: follow(old)["shards"], "the two have met")
+    check(command_takeover(old, "FORCE").startswith("OK"), "the takeover is accepted")
+    wait_until(lambda: follows(follower, old) and follower.call("DBSIZE") == 200, "both have all keys")
+
+
 def test_a_follower_that_holds_back_does_not_join_one_that_copied_the_empty_source():
     source, holder, other = plain_servers(3, {"save": '""'})
     fill(source, "old")

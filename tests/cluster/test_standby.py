@@ -7,7 +7,7 @@ import pytest
 
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
-from test_follow import ON_DISK, command_takeover, follow, follows, list_of, syncs, wait_ready
+from test_follow import ON_DISK, command_takeover, follow, follows, list_of, restart_with_module, syncs, wait_ready
 from test_metrics import Metrics, name_of
 from test_newest_copy import shut_down
 
@@ -22,6 +22,14 @@ def source_cluster(shards, replicas=0):
     source.create_small(source[:shards], [(replica, source[i % shards]) for i, replica in enumerate(source[shards:])])
     source.keys = load_keys(source.addresses, KEYS)
     return source
+
+
+def native_source(count):
+    source = Cluster(count, config=ON_DISK)
+    for server in source:
+        server.native = True
+        server.config["swim.follow"] = list_of(source)
+    return source.start()
 
 
 def standby_of(source, servers, config=None):
@@ -150,6 +158,133 @@ def test_the_old_cluster_follows_the_new_one_after_a_restart():
     equal(writable_halves(standby), list(ONE_KEY_OF_EACH_HALF), "what the new cluster takes writes for")
     equal(command_takeover(source[0]), "OK", "the takeover that fails back")
     equal(missing_keys(source.addresses, source.keys), [], "keys that are lost")
+
+
+def demote(cluster, other):
+    wait_until(lambda: cluster[0].call("SWIM.FOLLOW", "DEMOTE", list_of(other).strip('"')), "DEMOTE", 60)
+
+
+def test_an_old_fence_spares_the_cluster_that_has_taken_over_since():
+    """One server of the first cluster never returns, so the fence of the second one stays up."""
+    first = source_cluster(1, replicas=2)
+    first.wait_replicated()
+    second = standby_of(first, 1)
+    first[0].call("SAVE")
+    first.kill()
+    promote_by_force(second)
+    for server in first[:2]:
+        server.start()
+    demote(first, second)
+    wait_until_in_step(first)
+    second[0].runs_longer_than(8, "its fence has seen the demoted servers")
+    second[0].call("SAVE")
+    second.kill()
+    promote_by_force(first)
+    for server in first[:2]:
+        server.stop()
+    second.start()
+    wait_until(lambda: second[0].role() == "master", "the second cluster resumes")
+    for server in first[:2]:
+        server.cont()
+    wait_until(lambda: not writable_halves(second), "the second cluster is fenced", 60)
+    wait_until(lambda: writable_halves(first), "the first cluster serves")
+    check("deleted there" not in second[0].log().rpartition("Server initialized")[2], "the second cluster fences nobody")
+
+
+def test_a_fenced_cluster_keeps_its_own_writes_until_it_is_demoted():
+    first = source_cluster(1)
+    second = standby_of(first, 1)
+    equal(command_takeover(second[0]), "OK", "the takeover")
+    demote(first, second)
+    wait_until_in_step(first)
+    shut_down(first[0])
+    load_keys(second.addresses, 50, name="only")
+    shut_down(second[0])
+    first.start()
+    wait_until(lambda: follow(first[0])["shards"], "it knows again what it has followed")
+    promote_by_force(first)
+    second.start()
+    wait_until(lambda: "resuming as primary" in second[0].log(), "the second cluster resumes")
+    wait_until(lambda: "has no slots" in str(second[0].ask("SWIM.FOLLOW", "TAKEOVER")), "it is fenced")
+    second[0].runs_longer_than(1, "its state file has that")
+    keys = second[0].call("DBSIZE")
+    shut_down(second[0])
+    second.start()
+    wait_until(lambda: "has been a primary" in str(follow(second[0])["missing"]), "it holds back")
+    equal(second[0].call("DBSIZE"), keys, "the keys of the fenced server")
+    demote(second, first)
+    wait_until_in_step(second)
+
+
+def test_a_forced_failback_right_after_a_restart_serves_and_fences_the_former_standby():
+    first = source_cluster(2)
+    second = standby_of(first, 2)
+    equal(command_takeover(second[0]), "OK", "the takeover")
+    demote(first, second)
+    wait_until_in_step(first)
+    for server in (*second, *first):
+        server.call("SAVE")
+        server.kill()
+    first.start()
+    wait_until(lambda: first[0].connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE").startswith("OK"), "FORCE", 60)
+    wait_until(lambda: len(writable_halves(first)) == 2, "the first cluster serves")
+    second.start()
+    wait_until(lambda: all("deleted there" in server.log() for server in first), "both shards have fenced their sources", 60)
+    equal(writable_halves(second), [], "what the former standby takes writes for")
+
+
+def test_a_forced_promotion_does_not_serve_slots_of_which_there_is_no_copy():
+    source = source_cluster(2)
+    standby = standby_of(source, 2, {"save": '""', "cluster-require-full-coverage": "no"})
+    source.kill()
+    standby[1].kill()
+    (standby[1].folder / "dump.rdb").unlink(missing_ok=True)
+    standby[1].start()
+    wait_until(lambda: len(follow(standby[1])["shards"]) == 2, "it knows again what it has followed")
+    reply = standby[0].connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", "FORCE")
+    check("has a copy of slots" in str(reply), reply)
+    equal(len(writable_halves(standby)), 1, "the halves that are served")
+
+
+def test_a_forced_promotion_names_a_missing_majority():
+    source = source_cluster(1)
+    standby = standby_of(source, 3)
+    wait_until(lambda: sum(follows(server, source[0]) for server in standby) == 1, "the three form one shard", 60)
+    follower = next(server for server in standby if follows(server, source[0]))
+    follower.runs_longer_than(8, "its replicas have votes")
+    follower.call("SAVE")
+    source.kill()
+    standby.kill()
+    follower.start()
+    reply = follower.connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", "FORCE")
+    check("has no majority" in str(reply), reply)
+
+
+def test_a_cluster_that_was_migrated_in_place_can_have_a_standby():
+    source = native_source(2)
+    source.create_small(source[:1], [(source[1], source[0])])
+    keys = load_keys(source.addresses, KEYS)
+    restart_with_module(source[1])
+    wait_ready([source[1]])
+    equal(command_takeover(source[1]), "OK", "the takeover")
+    restart_with_module(source[0])
+    (follower,) = standby_of(source, 1, {"swim.cluster-name": "standby"})
+    equal((follower.call("DBSIZE"), follower.cluster_info()["cluster_known_nodes"]), (len(keys), "1"), "its keys and members")
+
+
+@pytest.mark.versions("9", reason="earlier releases have no FLUSHSLOT")
+def test_a_follower_applies_the_flushslot_of_a_native_source():
+    source = native_source(1)
+    source.create_small(source[:1], [])
+    source[0].call("MSET", "{a}1", 1, "{a}2", 2)
+    source[0].call("SET", "b", 3)
+    standby = standby_of(source, 2, {"appendonly": "yes"})
+    for key in ("a", "empty"):
+        source[0].call("CLUSTER", "FLUSHSLOT", source[0].call("CLUSTER", "KEYSLOT", key))
+    source[0].call("SET", "{a}1", "later")
+    source[0].call("SET", "c", 4)
+    wait_until(lambda: all(sorted(server.call("KEYS", "*")) == ["b", "c", "{a}1"] for server in standby), "the keys are gone")
+    wait_until_in_step(standby)
 
 
 def test_standbys_with_different_names_stay_apart():

@@ -16,6 +16,18 @@ Duration timeout_of(Stage goal) {
 
 Stage stage_after(Stage stage) { return stage == Stage::prepared ? Stage::paused : Stage::complete; }
 
+std::string shortfall_text(const Successors& successors, const Reports& reports) {
+  const auto text =
+      "no server that can take over has a copy of slots " + slots_text(successors.without_copy, 8) + ". ";
+  for (const auto& [node, report] : reports) {
+    if (!report.error.empty() && !successors.shards.contains(node))
+      return text + "Note that " + report.error + ". Then repeat this command";
+  }
+  return text + "Start their follower and repeat this command, or go on without their data: " +
+         (successors.shards.empty() ? "remove swim.follow, restart the servers and create a new cluster"
+                                    : "assign them with CLUSTER ADDSLOTSRANGE");
+}
+
 }  // namespace
 
 Coordinator::Coordinator(std::uint64_t id, bool force, Instant now)
@@ -59,10 +71,12 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
   const Stage goal =
       force_ ? Stage::complete
              : Stage::prepared;  // A forced cutover is never undone, so no shard waits for another.
-  Advancing next{
-      goal, in.now + timeout_of(goal), choose_successors(phase.reports, in.source_shards, in.unserved), {}};
-  if (next.successors.shards.empty())
-    return Outcome{"ERR no server here follows that cluster, nothing has changed", {}};
+  Advancing next{goal,
+                 in.now + timeout_of(goal),
+                 choose_successors(phase.reports, in.source_shards, in.unserved, in.has_address),
+                 {}};
+  if (next.successors.without_copy.any()) next.shortfall = shortfall_text(next.successors, phase.reports);
+  if (next.successors.shards.empty()) return Outcome{"ERR nothing has changed: " + next.shortfall, {}};
   for (const auto& [node, shard] : next.successors.shards) next.reports[node] = phase.reports.at(node);
   return next;
 }
@@ -84,10 +98,7 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Advancing& phase, c
     return abort(phase, "ERR not all servers were ready in time, nothing has changed", out);
   if (const auto& missing = phase.successors.without_copy;
       force_ && pending.empty() && missing.any() && (in.unserved & ~missing).none())
-    return conclude(phase, "ERR no server that answers has a copy of slots " + slots_text(missing, 8) +
-                               ", and the other slots are served here. Start their follower and repeat this "
-                               "command, or assign them "
-                               "without their data: CLUSTER ADDSLOTSRANGE");
+    return conclude(phase, "ERR only some slots are served here: " + phase.shortfall);
   if (is_late)
     return conclude(phase, "ERR some slots are still on their way: SWIM.FOLLOW tells what they wait for");
   if (!is_time_to_send(in.now, resend_interval, phase.deadline, out)) return std::nullopt;

@@ -30,6 +30,7 @@ class Coordinator {
     std::vector<FollowedShard> source_shards;
     std::function<std::string(const Reports&)>
         find_obstacle;  // It returns an empty text if a cutover would succeed.
+    HasAddress has_address{};
   };
   struct Output {
     std::vector<std::pair<NodeId, Request>> requests;
@@ -58,7 +59,8 @@ class Coordinator {
     Stage goal;
     Instant deadline;
     Successors successors;
-    Reports reports;  // of the successors
+    Reports reports;          // of the successors
+    std::string shortfall{};  // why a forced cutover leaves some slots unserved
   };
   using Phase = std::variant<Polling, Advancing, Outcome>;
 

@@ -30,8 +30,11 @@ ServerCommands Fence::probe() {
   return {{"INFO", "replication", "swim"}, {"CLUSTER", "NODES"}, {"CLUSTER", "INFO"}};
 }
 
-Fence::Fence(const ServerAddress& old_primary, const std::vector<ServerAddress>& others)
-    : old_primary_(old_primary), covers_cluster_(!others.empty() && VSWIM_RULE(cutover_fences_cluster)) {
+Fence::Fence(const ServerAddress& old_primary, const std::vector<ServerAddress>& others,
+             const std::vector<ServerAddress>& retired)
+    : old_primary_(old_primary),
+      covers_cluster_(!others.empty() && VSWIM_RULE(cutover_fences_cluster)),
+      retired_(retired.begin(), retired.end()) {
   const std::set<ServerAddress> distinct(others.begin(), others.end());
   if (covers_cluster_) others_.assign(distinct.begin(), distinct.end());
   std::erase(others_, old_primary_);

@@ -31,12 +31,15 @@ class Fence {
   };
 
   // `others` are the other servers of the source. They are given only after a forced cutover.
-  Fence(const ServerAddress& old_primary, const std::vector<ServerAddress>& others);
+  Fence(const ServerAddress& old_primary, const std::vector<ServerAddress>& others,
+        const std::vector<ServerAddress>& retired = {});
 
   // Every second probe goes to the old primary. There is none once no server of the source can serve again.
   std::optional<ServerAddress> next_target();
   // Returns the commands that close this server, or none.
   ServerCommands on_probe(const ServerAddress& server, const ServerResponse& response, const OwnShard& own);
+  // These must be remembered across a restart, because their cluster may take over from this one later.
+  std::vector<ServerAddress> retired() const { return {retired_.begin(), retired_.end()}; }
 
  private:
   ServerAddress old_primary_;

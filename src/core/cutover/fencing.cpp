@@ -8,7 +8,7 @@ namespace vswim::core::cutover {
 namespace {
 
 std::vector<ServerAddress> unfenced_servers(const Machine& m) {
-  if (source_record(m) == nullptr) return {};
+  if (source_record(m) == nullptr || !source_record(m)->followed) return {};
   auto servers = source_servers(m);
   if (topology(m) == nullptr || source_is_this_cluster(m)) return servers;
   for (const auto& node : topology(m)->nodes) {
@@ -40,17 +40,24 @@ void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& res
 void step_fence(Machine& m) {
   auto& s = *m.cutover;
   const auto* record = cutover_record(m);
-  if (record == nullptr || !record->is_complete) return s.fence.reset();
-  if (!m.primary_here || !s.takeover.machine.is_idle() || !is_due(m, s.fence_probe, Fence::interval)) return;
-  if (!s.fence) s.fence.emplace(record->source.primary, unfenced_servers(m));
+  if (record == nullptr || !record->is_complete || !m.primary_here) return s.fence.reset();
+  if (!s.takeover.machine.is_idle() || !is_due(m, s.fence_probe, Fence::interval)) return;
+  auto logged = source_record(m) == nullptr ? std::nullopt : std::optional(*source_record(m));
+  if (!s.fence)
+    s.fence.emplace(record->source.primary, unfenced_servers(m), logged.value_or(SourceRecord{}).retired);
   if (const auto server = s.fence->next_target()) {
+    if (logged && logged->retired != s.fence->retired() && next_may_go(m, s.record_write)) {
+      logged->retired = s.fence->retired();
+      s.record_write = write_log(m, {record_write(m, SourceRecord::key, record_text(*logged))});
+    }
     return send(
         m, s.fence_probe, {.to = *server, .commands = Fence::probe(), .lane = ServerRequest::Lane::probe},
         [server](Machine& machine, const ServerResponse& response) { on_probe(machine, *server, response); });
   }
-  contract::Batch erasures{record_write(m, CutoverRecord::key, std::nullopt)};
-  if (source_record(m) != nullptr) erasures.push_back(record_write(m, SourceRecord::key, std::nullopt));
-  if (next_may_go(m, s.record_write)) s.record_write = write_log(m, std::move(erasures));
+  if (!next_may_go(m, s.record_write)) return;
+  s.record_write =
+      write_log(m, {record_write(m, CutoverRecord::key, std::nullopt),
+                    record_write(m, SourceRecord::key, record_text(SourceRecord{.has_served = true}))});
 }
 
 }  // namespace vswim::core::cutover

@@ -7,6 +7,7 @@
 #include "core/cutover/readiness.hpp"
 #include "core/cutover/state.hpp"
 #include "core/failover/standing.hpp"
+#include "core/routing/endpoints.hpp"
 
 namespace vswim::core::cutover {
 
@@ -80,7 +81,6 @@ Reply reply_of(const Coordinator::Outcome& outcome) {
 
 void takeover_command(Machine& m, const Invocation& call, bool force) {
   constexpr Duration timeout = seconds(20);
-  auto& coordinator = m.cutover->coordinator;
   if (m.cutover->is_complete) {
     const bool was_replaced = m.settings.slots && unserved_slots(m).all();
     return m.reply(
@@ -89,9 +89,13 @@ void takeover_command(Machine& m, const Invocation& call, bool force) {
             ? Reply::error("ERR this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE")
             : Reply::ok());
   }
-  if (!coordinator || coordinator->outcome() != nullptr) coordinator.emplace(new_id(m), force, m.now);
-  keep(m, call, m.now + timeout, [](Machine& machine, const Invocation& kept, bool late) {
-    const auto& running = machine.cutover->coordinator;
+  auto again = [force, has_begun = false](Machine& machine, const Invocation& kept, bool late) mutable {
+    auto& running = machine.cutover->coordinator;
+    if (!has_begun && may_list_former_slots(machine) && !late) return false;
+    if (!std::exchange(has_begun, true) && (!running || running->outcome() != nullptr)) {
+      running.emplace(new_id(machine), force, machine.now);
+      machine.wake_at(machine.now);
+    }
     const auto* outcome = running ? running->outcome() : nullptr;
     if (outcome == nullptr && !late) return false;
     machine.reply(kept.ticket,
@@ -99,7 +103,8 @@ void takeover_command(Machine& m, const Invocation& call, bool force) {
                       ? reply_of(*outcome)
                       : Reply::error("ERR the takeover goes on: SWIM.FOLLOW tells how far it is"));
     return true;
-  });
+  };
+  if (!again(m, call, false)) keep(m, call, m.now + timeout, std::move(again));
 }
 
 void demote_command(Machine& m, const Invocation& call) {
@@ -170,6 +175,9 @@ bool step_coordinator(Machine& m) {
                              const auto missing = assess(m, reports).missing;
                              return missing.empty() ? "" : missing.front();
                            }};
+  input.has_address = [&](const NodeId& node, const std::string& address) {
+    return endpoint_of(m.view, m.settings, node).is_at(address);
+  };
   for (std::size_t i = 0; topology(m) != nullptr && i < topology(m)->shards.size(); ++i)
     input.source_shards.push_back({topology(m)->shards[i].primary, topology(m)->shards[i].slots});
   const auto out = coordinator->step(input);

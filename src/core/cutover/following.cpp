@@ -45,7 +45,11 @@ void update_progress(Machine& m) {
            "all servers of swim.follow run this module and have no keys: forming a new set");
     s.shard_has_had_slots = s.is_complete = true;
   }
-  s.is_complete = s.is_complete || every_slot_has_owner(m);
+  // Slots that only the log has are in the routing table for as long as the cutover goes on.
+  const bool awaits_promotion =
+      m.table.outside && m.log.slots().owns_any() && !m.primary_here && !m.is_replica_role();
+  s.is_complete =
+      s.is_complete || (every_slot_has_owner(m) && !awaits_promotion && !may_list_former_slots(m));
   // After a restart, saved gossip may still list slots that another cluster has taken over.
   if (s.is_complete && !s.shard_has_had_slots && m.settings.slots && unserved_slots(m).all())
     s.is_complete = false;
@@ -87,10 +91,13 @@ void record_source(Machine& m) {
   const auto* shard = followed_shard(m);
   if (!is_follower(m) || !leads_shard(m) || !s.takeover.machine.is_idle() || source_is_this_cluster(m))
     return;
-  if (shard == nullptr || !shard->continues(m.engine.report.history) || !m.engine.report.link_up) return;
-  const SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, s.demoted_to,
-                            has_rejected_writes(m)};
+  if (shard == nullptr) return;
+  const bool is_in_step = shard->continues(m.engine.report.history) && m.engine.report.link_up;
+  if (!is_in_step && why_source_is_refused(m).empty()) return;
   const auto* logged = source_record(m);
+  SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, s.demoted_to, has_rejected_writes(m),
+                      refused_history(m)};
+  wanted.has_served = !is_in_step && logged != nullptr && logged->has_served;
   if ((logged == nullptr || *logged != wanted) && next_may_go(m, s.record_write))
     s.record_write = write_log(m, {record_write(m, SourceRecord::key, record_text(wanted))});
 }
@@ -190,6 +197,13 @@ SlotSet unserved_slots(const Machine& m) {
   return slots;
 }
 
+// A demoted server that has restarted withdraws the slots in its saved gossip once it leads its shard again.
+bool may_list_former_slots(const Machine& m) {
+  constexpr Duration time_to_withdraw = seconds(10);
+  return !m.cutover->demoted_to.empty() && !m.cutover->shard_has_had_slots &&
+         m.now < m.started + time_to_withdraw && !unserved_slots(m).all();
+}
+
 bool source_is_this_cluster(const Machine& m) {
   const auto* source = topology(m);
   const auto is_member = [&](const source::Shard& shard) {
@@ -247,7 +261,8 @@ bool is_starting(const Machine& m) {
 
 std::string followed_text(const Machine& m) {
   if (!is_active(m) || (m.cutover->is_complete && !is_follower(m))) return "";
-  const auto followed = last_followed(m);
+  // The other cluster ends its fence when it reads an address here, so it must be certain that this shard has no slots.
+  const auto followed = m.leased() && !shard_may_serve(m) ? last_followed(m) : std::nullopt;
   return followed ? followed->primary.text() : "nobody-yet";
 }
 

@@ -86,7 +86,9 @@ std::string fields_of(const Report& report) {
   return " lag=" + (report.lag ? std::to_string(report.lag->ms()) : "") +
          " version=" + (report.version.known() ? version_text(report.version) : "") +
          " slots=" + slots_text(report.slots, slot_count) +
-         " keys=" + slots_text(report.with_keys, slot_count) + (report.is_demoted ? " demoted=1" : "");
+         " keys=" + slots_text(report.with_keys, slot_count) +
+         " copy=" + std::to_string(static_cast<int>(report.copy)) +
+         " count=" + std::to_string(report.key_count) + (report.is_demoted ? " demoted=1" : "");
 }
 
 std::optional<Message> decode_report(Words words, std::string_view fields) {
@@ -107,6 +109,9 @@ std::optional<Message> decode_report(Words words, std::string_view fields) {
   report.version = parse_version(field_of(fields, "version")).value_or(DataVersion{});
   report.slots = parse_slot_list(field_of(fields, "slots")).value_or(SlotSet{});
   report.with_keys = parse_slot_list(field_of(fields, "keys")).value_or(SlotSet{});
+  report.copy = static_cast<CopyKind>(
+      parse_number(field_of(fields, "copy"), static_cast<std::uint64_t>(CopyKind::withheld)).value_or(0));
+  report.key_count = parse_number(field_of(fields, "count"), largest_value).value_or(0);
   report.is_demoted = field_of(fields, "demoted") == "1";
   return report;
 }

@@ -34,6 +34,14 @@ struct Request {
   std::vector<ServerAddress> demote_to{};  // the servers that SWIM.FOLLOW DEMOTE names
 };
 
+// What the version of a copy does not tell.
+enum class CopyKind : std::uint8_t {
+  ordinary,
+  none,         // The server has never completed a sync, or has restarted empty.
+  append_only,  // It has loaded an append-only file that was written without the module.
+  withheld,     // It refuses a source that has lost its data, which other servers may have copied since.
+};
+
 struct Report {
   std::uint64_t id = 0;  // of the request
   Stage reached = Stage::none;
@@ -48,7 +56,9 @@ struct Report {
   std::optional<Duration> lag{};
   DataVersion version{};         // It is unknown unless the member could take slots over.
   SlotSet slots{}, with_keys{};  // of the followed shard, and of the copy; only in a forced cutover
-  bool is_demoted = false;       // It follows the servers that the request names.
+  CopyKind copy = CopyKind::ordinary;
+  std::uint64_t key_count = 0;
+  bool is_demoted = false;  // It follows the servers that the request names.
 };
 
 using Message = std::variant<Request, Report>;

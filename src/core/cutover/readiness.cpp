@@ -85,8 +85,8 @@ void add_native_replicas(const Machine& m, const source::Topology& source, Readi
 void add_source(const Machine& m, const Reports& reports, const source::Topology& source, Readiness& result) {
   if (source.runs_module && !source_is_this_cluster(m))
     result.notes.emplace_back(
-        "that cluster runs this module, too. It is followed and not joined, because its swim.follow does not "
-        "name the same servers");
+        "that cluster runs this module, too. It is followed and not joined, because it has another "
+        "swim.follow or swim.cluster-name");
   if (result.silence != Duration{})
     result.missing.push_back("the cluster that is followed has not answered for " +
                              std::to_string(result.silence.ms() / 1'000) + " s");

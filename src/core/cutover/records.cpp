@@ -34,13 +34,20 @@ std::optional<CutoverRecord> parse_cutover_record(std::string_view text) {
 std::string record_text(const SourceRecord& record) {
   return "servers=" + source::addresses_text(record.servers) +
          (record.followed ? followed_fields(*record.followed) : "") +
-         (record.has_rejected_writes ? " rejected=1" : "");
+         (record.has_rejected_writes ? " rejected=1" : "") + " refused=" + record.refused_history +
+         " retired=" + source::addresses_text(record.retired) + (record.has_served ? " served=1" : "");
 }
 
 SourceRecord parse_source_record(std::string_view text) {
+  const auto addresses = [&](std::string_view name) {
+    return source::parse_addresses(field_of(text, name)).value_or(std::vector<ServerAddress>{});
+  };
   return {parse_followed_fields(text),
-          source::parse_addresses(field_of(text, "servers")).value_or(std::vector<ServerAddress>{}),
-          field_of(text, "rejected") == "1"};
+          addresses("servers"),
+          field_of(text, "rejected") == "1",
+          std::string(field_of(text, "refused")),
+          addresses("retired"),
+          field_of(text, "served") == "1"};
 }
 
 std::string_view field_of(std::string_view fields, std::string_view name) {

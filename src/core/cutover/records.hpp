@@ -27,19 +27,23 @@ struct CutoverRecord {
   friend bool operator==(const CutoverRecord&, const CutoverRecord&) = default;
 };
 
-// What this shard follows. The record stays after a forced cutover, for as long as the whole source has to be fenced.
+// What this shard follows. `followed` stays after a forced cutover, for as long as the whole source has to be fenced.
 struct SourceRecord {
   static constexpr std::string_view key = "source";
-  std::optional<FollowedShard> followed;
+  std::optional<FollowedShard> followed{};
   std::vector<ServerAddress> servers{};  // SWIM.FOLLOW DEMOTE has named these, and they replace swim.follow.
   bool has_rejected_writes = false;      // The copy lacks commands that the server could not apply.
+  std::string refused_history{};         // of a source primary that has come back without its data
+  std::vector<ServerAddress> retired{};  // servers of the source that no longer need the fence
+  bool has_served = false;  // The shard has taken over from its source, and has not been demoted since.
   friend bool operator==(const SourceRecord&, const SourceRecord&) = default;
 };
 
 // "TAKING 10.0.0.1 7001 0-5460", or "TAKEN ..." when it is complete
 std::string record_text(const CutoverRecord& record);
 std::optional<CutoverRecord> parse_cutover_record(std::string_view text);
-// "primary=10.0.0.1:7001 slots=0-5460 servers=10.0.0.1:7001,10.0.0.2:7001 rejected=1", where every field is optional
+// "primary=10.0.0.1:7001 slots=0-5460 servers=10.0.0.1:7001,10.0.0.2:7001 rejected=1 refused=ID retired=10.0.0.1:7001 served=1",
+// where every field is optional
 std::string record_text(const SourceRecord& record);
 SourceRecord parse_source_record(std::string_view text);
 

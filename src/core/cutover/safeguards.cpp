@@ -12,10 +12,14 @@ void warn_once(Machine& m, const std::string& text) {
   if (std::exchange(m.cutover->safeguards.last_warning, text) != text) m.note(NoteLevel::warning, text);
 }
 
-// A source with another replication history has restarted. Its clients may already have written some new keys.
-bool has_lost_its_data(const Machine& m, const source::Shard& shard) {
+bool has_served(const Machine& m) { return source_record(m) != nullptr && source_record(m)->has_served; }
+
+// The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones.
+// Or this shard has taken writes of its own.
+bool would_lose_data(const Machine& m, const source::Shard& shard) {
   const auto& own = m.engine.report;
-  return shard.answers && !shard.continues(own.history) && shard.keys * 2 < own.keys;
+  return shard.answers && own.keys > 0 && !shard.includes(own.history, own.offset) &&
+         (shard.keys * 2 < own.keys || shard.continues(refused_history(m)) || has_served(m));
 }
 
 bool source_is_sound(Machine& m) {
@@ -25,7 +29,10 @@ bool source_is_sound(Machine& m) {
   const auto* shard = followed_shard(m);
   if (shard == nullptr || !shard->answers || topology(m)->read_at <= s.safeguards.linked_at) return false;
   const auto refusal = why_source_is_refused(m);
-  if (!refusal.empty()) warn_once(m, refusal);
+  if (!refusal.empty()) {
+    s.safeguards.refused_history = shard->history;
+    warn_once(m, refusal);
+  }
   return refusal.empty();
 }
 
@@ -61,18 +68,28 @@ void step_safeguards(Machine& m) {
 
 // ---- a source that comes back without its data ----
 
+std::string refused_history(const Machine& m) {
+  if (m.engine.report.link_up) return "";
+  const auto& own = m.cutover->safeguards.refused_history;
+  return own.empty() && source_record(m) != nullptr ? source_record(m)->refused_history : own;
+}
+
 std::string why_source_is_refused(const Machine& m) {
   const auto* shard = followed_shard(m);
-  if (shard == nullptr || m.engine.report.link_up || accepts_any_source(m) || !has_lost_its_data(m, *shard))
+  if (shard == nullptr || m.engine.report.link_up || accepts_any_source(m) || !would_lose_data(m, *shard))
     return "";
+  if (has_served(m))
+    return "the follower of " + shard->primary.text() +
+           " has been a primary, and may have writes that are missing there. Save them, and then run "
+           "SWIM.FOLLOW DEMOTE, or SWIM.FOLLOW RESYNC at the follower";
   const auto theirs = std::to_string(shard->keys), own = std::to_string(m.engine.report.keys);
   // An append-only file has no replication history that could be compared.
   if (m.engine.report.loaded_append_only && m.copy.is_as_loaded())
     return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +
            " of its append-only file. If that primary has the current data, run SWIM.FOLLOW RESYNC at the "
            "follower. Only if it has lost its data, stop it and run SWIM.FOLLOW TAKEOVER FORCE";
-  return shard->primary.text() + " has restarted with " + theirs + " keys, and its follower keeps the " +
-         own +
+  return shard->primary.text() + " has restarted without its data and has " + theirs +
+         " keys, and its follower keeps the " + own +
          " that it has. To keep them, stop that server and run SWIM.FOLLOW TAKEOVER FORCE; to discard them, "
          "run SWIM.FOLLOW RESYNC at the follower";
 }
@@ -84,6 +101,7 @@ bool may_connect_to_source(Machine& m) {
   if (own.link_up) {
     s.linked_at = m.now;
     s.accepts_source = false;
+    s.refused_history.clear();
   }
   // A cutover has to catch up with a source that may already have given up its slots, and cannot be examined then.
   const bool takes_over =

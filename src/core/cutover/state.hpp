@@ -53,6 +53,7 @@ struct Following {
     bool accepts_source = false;              // after SWIM.FOLLOW RESYNC
     bool is_detached = false;                 // until the source has been examined
     bool has_copied_anew = false;             // since the server last rejected a write
+    std::string refused_history;              // of a source primary that has come back without its data
     std::string last_warning;
   } safeguards;
 
@@ -94,6 +95,7 @@ struct State : Following {
 
 // ---- following.cpp ----
 const std::vector<ServerAddress>& source_servers(const Machine& m);
+bool may_list_former_slots(const Machine& m);
 bool source_is_this_cluster(const Machine& m);
 std::optional<FollowedShard> last_followed(const Machine& m);  // from the topology, or else from the log
 SlotSet unserved_slots(const Machine& m);                      // They have no owner in this cluster.
@@ -114,6 +116,7 @@ std::vector<Group> groups(const Machine& m);
 
 // ---- safeguards.cpp ----
 std::string why_source_is_refused(const Machine& m);  // It is empty if the source is not refused.
+std::string refused_history(const Machine& m);
 bool keeps_newer_copy(Machine& m, const ShardId& place);
 bool awaits_first_topology(const Machine& m);
 void step_safeguards(Machine& m);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 
 #include "base/mutation.hpp"
 #include "core/failover/failover.hpp"
@@ -14,13 +15,18 @@ namespace {
 using Entry = const Reports::value_type*;
 
 bool ranks_before(Entry a, Entry b) {
-  const auto has_begun = [](Entry one) { return one->second.reached != Stage::none; };
+  const auto precedence = [](Entry one) {
+    const auto& report = one->second;
+    return std::tuple(report.reached != Stage::none, report.copy == CopyKind::withheld,
+                      report.copy != CopyKind::none);
+  };
   const auto candidate = [](Entry one) {
     const auto& [node, report] = *one;
     if (!VSWIM_RULE(cutover_newest_copy)) return Candidate{node};
     return Candidate{node, report.version.offset, report.is_linked, 0, report.version};
   };
-  return has_begun(a) != has_begun(b) ? has_begun(a) : stands_before(candidate(a), candidate(b));
+  return precedence(a) != precedence(b) ? precedence(a) > precedence(b)
+                                        : stands_before(candidate(a), candidate(b));
 }
 
 // A server that has restarted while the source was gone may not know its primary. Its history shows whose copy it has.
@@ -30,6 +36,19 @@ std::string primary_of(const Report& report, const Reports& reports) {
     return !other.second.primary.empty() && other.second.version.history == report.version.history;
   });
   return same == reports.end() ? "" : same->second.primary;
+}
+
+// The old primary appended each write before it sent it. Its file has no version, but it has all that another file can have.
+Entry old_primary_with_newer_file(const Report& follower, const Reports& reports,
+                                  const HasAddress& has_address) {
+  if (!has_address || follower.lag || follower.reached != Stage::none || follower.copy == CopyKind::withheld)
+    return nullptr;
+  const auto found = std::ranges::find_if(reports, [&](const auto& entry) {
+    const auto& [node, report] = entry;
+    return report.copy == CopyKind::append_only && report.key_count * 2 >= follower.key_count &&
+           has_address(node, follower.primary);
+  });
+  return found == reports.end() ? nullptr : &*found;
 }
 
 struct Choice {
@@ -44,7 +63,7 @@ bool is_in_touch(const Report& report) { return report.is_linked && report.lag &
 }  // namespace
 
 Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,
-                             const SlotSet& unserved) {
+                             const SlotSet& unserved, const HasAddress& has_address) {
   std::map<ServerAddress, Choice> choices;
   for (const auto& entry : reports) {
     const auto primary = source::parse_address(primary_of(entry.second, reports));
@@ -52,6 +71,13 @@ Successors choose_successors(const Reports& reports, const std::vector<FollowedS
     auto& choice = choices[*primary];
     if (choice.best == nullptr || ranks_before(&entry, choice.best)) choice.best = &entry;
     choice.listed |= entry.second.slots;
+  }
+  std::erase_if(choices, [](const auto& one) {
+    return one.second.best->second.copy == CopyKind::none && one.second.best->second.reached == Stage::none;
+  });
+  for (auto& [primary, choice] : choices) {
+    if (const auto newer = old_primary_with_newer_file(choice.best->second, reports, has_address))
+      choice.best = newer;
   }
   for (const auto& shard : source_shards) {
     if (const auto found = choices.find(shard.primary); found != choices.end())

@@ -1,7 +1,9 @@
 // Decides which follower takes over from each primary of the source, and which slots it gets if that primary does not answer.
 #pragma once
 
+#include <functional>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "base/ids.hpp"
@@ -10,6 +12,7 @@
 namespace vswim::core::cutover {
 
 using Reports = std::map<NodeId, Report>;
+using HasAddress = std::function<bool(const NodeId&, const std::string& address)>;
 
 struct Successors {
   std::map<NodeId, FollowedShard> shards;
@@ -20,6 +23,6 @@ struct Successors {
 // Copies of the same shard are ranked as in a failover. The source may have moved slots after it last described itself, so a slot
 // goes to the follower that has its keys. `source_shards` is the newest topology that the coordinator has, and may be empty.
 Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,
-                             const SlotSet& unserved);
+                             const SlotSet& unserved, const HasAddress& has_address = nullptr);
 
 }  // namespace vswim::core::cutover

@@ -45,10 +45,20 @@ bool is_linked(const EngineReport& engine) {
 // An append-only file has no position in the stream, but the module may have recorded one.
 DataVersion position_of_copy(const Machine& m) {
   const auto& engine = m.engine.report;
-  if (engine.loading || engine.sync_in_progress || (engine.keys == 0 && !m.copy.is_current())) return {};
   const DataVersion recorded = m.copy.version();
+  const bool has_position = m.copy.is_current() || engine.offset > 0 || recorded.known();
+  if (engine.loading || engine.sync_in_progress || !has_position) return {};
   return recorded.offset > engine.offset ? source::stream_position(recorded.history, recorded.offset)
                                          : source::stream_position(engine.history, engine.offset);
+}
+
+CopyKind kind_of_copy(const Machine& m) {
+  const auto& engine = m.engine.report;
+  if (engine.keys == 0) return position_of_copy(m).known() ? CopyKind::ordinary : CopyKind::none;
+  if (!refused_history(m).empty() && !m.cutover->safeguards.accepts_source) return CopyKind::withheld;
+  const bool is_native_file =
+      engine.loaded_append_only && m.copy.is_as_loaded() && !position_of_copy(m).known();
+  return is_native_file ? CopyKind::append_only : CopyKind::ordinary;
 }
 
 void add_follower_state(const Machine& m, const FollowedShard& followed, Report& report) {
@@ -74,11 +84,17 @@ Report own_report(const Machine& m, std::uint64_t id, bool with_slots) {
   report.loss = s.takeover.loss;
   report.notes = configuration_remarks(m);
   if (!machine.is_idle()) report.error = machine.error();
+  if (machine.is_idle() && !m.leased() && m.engine.report.keys > 0 && !s.shard_has_had_slots)
+    report.error = "the shard of " + m.name_of(m.view.self()) +
+                   " has no majority. If that lasts, start its other servers, or run CLUSTER FAILOVER "
+                   "TAKEOVER at this one";
   if (!is_follower(m) || source_is_this_cluster(m) || s.place.joins_group) return report;
   const auto followed = machine.is_idle() ? last_followed(m) : machine.record().source;
   if (followed) add_follower_state(m, *followed, report);
   if (s.place.is_reassigned) return report;
   report.version = position_of_copy(m);
+  report.copy = kind_of_copy(m);
+  report.key_count = m.engine.report.keys;
   if (followed && with_slots) report.slots = followed->slots;
   if (with_slots) report.with_keys = with_keys(m, SlotSet().set());
   return report;
@@ -141,12 +157,12 @@ void write_to_log(Machine& m, Write what) {
   if (what == Write::record_and_slots) {
     batch = claim_of(m, record.source.slots);
     if (s.machine.may_lack_writes() && s.loss.empty()) s.loss = loss_text(m);
-    const auto remaining =
-        s.machine.leaves_source_unfenced()
-            ? std::optional(record_text(SourceRecord{record.source, m.cutover->demoted_to}))
-            : std::nullopt;
-    if (remaining || source_record(m) != nullptr)
-      batch.push_back(record_write(m, SourceRecord::key, remaining));
+    SourceRecord remaining{.has_served = true};
+    if (s.machine.leaves_source_unfenced()) {
+      remaining.followed = record.source;
+      remaining.servers = m.cutover->demoted_to;
+    }
+    batch.push_back(record_write(m, SourceRecord::key, record_text(remaining)));
   }
   if (what == Write::erase_record && cutover_record(m) == nullptr) {
     m.wake_at(m.now);

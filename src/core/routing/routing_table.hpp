@@ -63,6 +63,7 @@ struct RoutingTable {
   }
 
   bool slotless = false;         // clients know nothing of slots (set/set.hpp)
+  bool awaits_cutover = false;   // Its slots are still served by a source cluster.
   bool hands_over = false;       // FAILOVER was said to this primary
   bool cluster_ok = false;       // CLUSTER INFO cluster_state (its lease part is `lease_until`)
   std::string down_reason;       // text of -CLUSTERDOWN when not cluster_ok

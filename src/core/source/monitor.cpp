@@ -32,7 +32,7 @@ enum Position : std::uint8_t {
 };
 
 ServerCommands describe_primary(const Topology& topology) {
-  ServerCommands commands = {{"INFO", "replication", "keyspace", "server"}};
+  ServerCommands commands = {{"INFO", "replication", "keyspace", "server", "persistence"}};
   if (topology.nodes.empty()) commands.push_back({"PUBSUB", "NUMSUB", "__sentinel__:hello"});
   if (topology.has_atomic_migrations) commands.push_back({"CLUSTER", "GETSLOTMIGRATIONS"});
   return commands;
@@ -219,10 +219,14 @@ bool Monitor::note_if_peer(const ServerAddress& server, const ServerResponse& re
   // A member of another cluster that has kept its own swim.follow says "nobody-yet" for a moment at each start.
   const auto followed = info_value(cluster, "swim_follows");
   if (!waits && (followed.empty() || (followed == "nobody-yet" && !may_be_alike))) return false;
-  const auto* name = value_of(replies[settings_reply], "swim.cluster-name");
-  if ((name == nullptr || reply_text(*name) == round_->settings.cluster_name) && peers_.size() < most_servers)
+  if (has_same_name(replies[settings_reply]) && peers_.size() < most_servers)
     peers_[*id] = {{response.ip.empty() ? server.host : response.ip, server.port}, round_began_};
   return true;
+}
+
+bool Monitor::has_same_name(const Reply& settings) const {
+  const auto* name = value_of(settings, "swim.cluster-name");
+  return name == nullptr || reply_text(*name) == round_->settings.cluster_name;
 }
 
 // A server that refuses CONFIG GET may belong to a cluster that is only to be followed, and must not be joined.
@@ -230,7 +234,8 @@ bool Monitor::is_configured_alike(const Reply& settings) const {
   const auto* value = value_of(settings, "swim.follow");
   const auto theirs = value == nullptr ? std::nullopt : parse_addresses(reply_text(*value));
   const auto& own = round_->settings.servers;
-  return theirs && std::set(theirs->begin(), theirs->end()) == std::set(own.begin(), own.end());
+  return theirs && has_same_name(settings) &&
+         std::set(theirs->begin(), theirs->end()) == std::set(own.begin(), own.end());
 }
 
 // Slots that the source no longer lists are on their way here. Meanwhile clients must not get a map with a gap.

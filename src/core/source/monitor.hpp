@@ -67,6 +67,7 @@ class Monitor {
   void on_primary(const ServerAddress& server, const ServerResponse& response);
   void on_replica(const ServerAddress& server, const ServerResponse& response);
   bool note_if_peer(const ServerAddress& server, const ServerResponse& response);
+  bool has_same_name(const Reply& settings) const;
   bool is_configured_alike(const Reply& settings) const;
   void keep_vanished_shards(Topology& next) const;
 

@@ -99,10 +99,11 @@ std::optional<std::vector<Shard>> parse_shards(const Reply& slots, const ServerA
 
 void add_primary_info(Shard& shard, std::string_view info) {
   constexpr std::string_view replica_prefix = "slave";
-  shard.answers = info_value(info, "role") == "master";
+  shard.answers = info_value(info, "role") == "master" && info_value(info, "loading") != "1";
   shard.history = info_value(info, "master_replid");
   shard.former_history = info_value(info, "master_replid2");
   shard.offset = info_number(info, "master_repl_offset");
+  shard.former_end = info_number(info, "second_repl_offset");
   shard.keys = key_count(info);
   shard.unsupported_redis = unsupported_redis_version(info);
   shard.replicas.clear();

@@ -22,12 +22,16 @@ struct Shard {
   bool answers = false;
   std::string history, former_history;
   std::uint64_t offset = 0, keys = 0;
+  std::uint64_t former_end = 0;         // the first offset of the former history that it does not have
   std::vector<ServerAddress> replicas;  // that are connected, with or without the module
   std::string unsupported_redis;        // its version, if Valkey does not know all of its commands and dumps
   bool is_migrating = false;            // An atomic slot migration is under way.
 
   bool continues(std::string_view other) const {
     return !other.empty() && (history == other || former_history == other);
+  }
+  bool includes(std::string_view other, std::uint64_t other_offset) const {
+    return continues(other) && (history == other || other_offset < former_end);
   }
 };
 
@@ -38,8 +42,8 @@ struct Topology {
   Reply shards_reply;           // the reply to CLUSTER SHARDS
   OutsidePorts ports{};
   bool runs_module = false, has_atomic_migrations = false;
-  bool is_configured_alike =
-      false;  // It runs the module with the same swim.follow, so this server belongs to it.
+  // It runs the module with the same swim.follow and swim.cluster-name, so this server belongs to it.
+  bool is_configured_alike = false;
   std::vector<ServerAddress> native_replicas{};  // of a standalone primary
   std::uint64_t sentinels = 0;
   Instant read_at{};  // Nothing in this topology is older.
@@ -50,7 +54,7 @@ struct Topology {
 
 // Parses the reply to CLUSTER SLOTS. A server that does not know its own address gets the host of `asked`.
 std::optional<std::vector<Shard>> parse_shards(const Reply& slots, const ServerAddress& asked);
-// Adds what its primary says in INFO replication keyspace server.
+// Adds what its primary says in INFO replication keyspace server persistence.
 void add_primary_info(Shard& shard, std::string_view info);
 
 }  // namespace vswim::core::source

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "core/metadata.hpp"
 #include "module/commands/cluster_command.hpp"
 #include "module/commands/transaction_commands.hpp"
 #include "module/server_api/answer.hpp"
@@ -121,10 +122,28 @@ void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const 
   if (command->special == Special::acl) access.users_changed();
   if (id == aof_client_id || situation.loading) return;
   if (situation.native_replica && !inner.user_script_runs()) {
-    if (is_stream(id)) return inner.outermost(id, false, false);
+    if (is_stream(id)) {
+      if (command->container) translate_slot_flush(id, arguments);
+      return inner.outermost(id, false, false);
+    }
     if (is_stream(inner.client())) return;
   }
   inner.on_command(*command, arguments);
+}
+
+// A native primary replicates CLUSTER FLUSHSLOT as it is, and a server without cluster mode would refuse it. In a transaction the
+// keys are not known yet, so the command is left to fail, which keeps this server from taking over.
+void Filter::translate_slot_flush(std::uint64_t id, const Arguments& arguments) {
+  if (arguments.count < 3 || !arguments.has(0, "cluster") || !arguments.has(1, "flushslot")) return;
+  const auto slot = core::parse_number(arguments[2], core::slot_count - 1);
+  ClientInfo info;
+  if (!slot || api.GetClientInfoById(&info, id) != api_ok || (info.flags & client_flag_multi) != 0) return;
+  const auto keys = hooks.keys_of_slot(static_cast<core::Slot>(*slot));
+  for (int position = arguments.count - 1; position > 0; --position)
+    api.CommandFilterArgDelete(arguments.filter, position);
+  api.CommandFilterArgReplace(arguments.filter, 0, api.make(api.names.of(keys.empty() ? "ping" : "unlink")));
+  int position = 0;
+  for (const auto& key : keys) api.CommandFilterArgInsert(arguments.filter, ++position, api.make(key));
 }
 
 // The connection to the primary, whose commands a replica obeys, and what they call. A call's own client is in no list.

@@ -42,6 +42,7 @@ class Filter {
     std::function<bool(std::string_view)> arrives;                 // this key
     std::function<bool()> is_handing_over;  // before a shutdown, of which the server knows nothing yet
     std::function<void()> script_may_begin;
+    std::function<std::vector<std::string>(core::Slot)> keys_of_slot;
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
@@ -147,6 +148,7 @@ class Filter {
   void let_into_set(const Call& call, Instant now);
 
   void drop_order_word(ClientState& client) const;
+  void translate_slot_flush(std::uint64_t id, const Arguments& arguments);
   void on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments);
   bool is_stream(std::uint64_t id);
   Instant time_for(const Command& command);

@@ -21,6 +21,12 @@ void KeyListings::list(const core::ListKeys& wanted, Instant now) {
   review(now);
 }
 
+std::vector<std::string> KeyListings::all_keys(core::Slot slot, Instant now) {
+  index_.want(slot);
+  index_.finish(ctx_, counts_, now);
+  return index_.keys(slot, static_cast<std::int64_t>(index_.known(slot)), now);
+}
+
 std::size_t KeyListings::wanted_keys(const core::ListKeys& wanted) const {
   return static_cast<std::size_t>(std::min<std::int64_t>(wanted.count, counts_.keys[wanted.slot]));
 }

@@ -30,6 +30,8 @@ class KeyListings {
         cluster_(cluster) {}
 
   void list(const core::ListKeys& wanted, Instant now);
+  std::vector<std::string> all_keys(core::Slot slot,
+                                    Instant now);  // This may scan the whole data set at once.
   // Slots may have been indexed for which somebody waits.
   void review(Instant now);
   bool waiting() const { return !waiting_.empty(); }

@@ -19,6 +19,7 @@ std::string replication_info(const Engine& engine, WorldTime now) {
   auto text = std::string("role:") + (report.is_replica ? "slave" : "master") +
               "\nmaster_link_status:" + (report.link_up ? "up" : "down") +
               "\nmaster_replid:" + report.history + "\nmaster_replid2:" + engine.previous_history() +
+              "\nsecond_repl_offset:" + std::to_string(engine.previous_history_end() + 1) +
               "\nmaster_repl_offset:" + std::to_string(report.offset) +
               "\nloading:" + (report.loading ? "1" : "0") + "\ndb0:keys=" + std::to_string(report.keys) +
               "\n";

@@ -53,7 +53,8 @@ TEST_CASE("the record and the messages of release 95ba3dd keep their form") {
 }
 
 TEST_CASE("the source record and the further fields of messages are read as they were written") {
-  const SourceRecord record{FollowedShard{{"::1", 7001}, slots("3-9")}, {{"a", 1}, {"b", 2}}, true};
+  const SourceRecord record{
+      FollowedShard{{"::1", 7001}, slots("3-9")}, {{"a", 1}, {"b", 2}}, true, "history", {{"c", 3}}};
   CHECK(parse_source_record(record_text(record) + " later=1") == record);
   CHECK(parse_source_record(record_text(SourceRecord{})) == SourceRecord{});
   const auto request =
@@ -72,6 +73,28 @@ TEST_CASE("the newest copy takes over, even from a server that does not know its
   reports[node('3')] = follower("", 7, "", "1");
   CHECK(choose_successors(reports, {}, slots("0-9")).shards ==
         std::map<NodeId, FollowedShard>{{node('3'), {{"a", 1}, slots("0-9")}}});
+}
+
+TEST_CASE("copies without comparable versions are ranked by their kind") {
+  const auto at_node_2 = [](const NodeId& id, const std::string&) { return id == node('2'); };
+  const auto successor = [&](const Report& first, const Report& second) {
+    const auto chosen =
+        choose_successors({{node('1'), passed_on(first, true)}, {node('2'), passed_on(second, true)}}, {},
+                          slots("0-9"), at_node_2);
+    return chosen.shards.empty() ? NodeId{} : chosen.shards.begin()->first;
+  };
+  auto restarted = follower("a:1", 5, "0-9", "1");
+  restarted.key_count = 100;
+  Report old_primary{.id = 1, .with_keys = slots("1"), .copy = CopyKind::append_only, .key_count = 50};
+  CHECK(successor(restarted, old_primary) == node('2'));
+  --old_primary.key_count;
+  CHECK(successor(restarted, old_primary) == node('1'));
+
+  restarted.copy = CopyKind::withheld;
+  CHECK(successor(restarted, follower("a:1", 6, "0-9", "1")) == node('1'));
+
+  const Report empty{.id = 1, .primary = "a:1", .slots = slots("0-9"), .copy = CopyKind::none};
+  CHECK(successor(empty, empty) == NodeId{});
 }
 
 TEST_CASE("a slot goes to the follower that has its keys") {
@@ -137,6 +160,7 @@ TEST_CASE("the fence finds and closes whoever has the slots, and spares the way 
   for (const auto& server : {old, other, successor})
     CHECK(fence.on_probe(server, server_with(primary + "master_replid2:own\n", "0-9"), own).empty());
   CHECK_FALSE(fence.next_target());
+  CHECK_FALSE(Fence(old, {old, other}, fence.retired()).next_target());
 }
 
 }  // namespace vswim::core::cutover::decisions

@@ -141,7 +141,7 @@ class World {
     linked_ = source_.listens() && !cut_ && !cutover_.has_final_copy() && !serves();
     if (linked_ && !fault(30)) data_ = source_.data;
     if (source_.writes(now_)) {
-      ++source_.data.offset;
+      source_.data.offset += std::string_view("*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n").size();
       ++source_.data.writes;
     }
   }
