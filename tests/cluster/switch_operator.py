@@ -98,6 +98,9 @@ class Operator:
             "bring the slots over": lambda *_: self.note(self.run_tool("--takeover").splitlines()[0]),
             "hand the slots back": lambda *_: self.note(self.run_tool("--back", "--takeover").splitlines()[0]),
             "CLUSTER REPLICATE": lambda text, named: attempt(named[0], *text[text.index("CLUSTER"):].split()),
+            "swim.min-sync-replicas 0": lambda _, named: [attempt(server, "CONFIG", "SET", "swim.min-sync-replicas", 0)
+                                                          for server in named],
+            "with the module again": self.restart_with_module,
             "as they were": self.restart_as_before,
             "a replica without the module": self.restart_as_native_replica,
             "an old primary without the module": self.restart_as_native_replica,

@@ -80,6 +80,38 @@ def test_there_and_back():
         equal(missing_keys(cluster.addresses, expected), [], "keys that are lost")
 
 
+@pytest.mark.module_only("from the module to a native cluster")
+def test_a_primary_that_has_handed_back_does_not_serve_after_a_restart_with_the_module():
+    with Cluster(2, config=ON_DISK | {"swim.min-sync-replicas": 1}).start() as cluster:
+        primary, replica = cluster
+        cluster.create_small([primary], [(replica, primary)])
+        switch(primary, "CONFIG SET swim.min-sync-replicas 0", 1, "--back")
+        for server in cluster:
+            server.call("CONFIG", "SET", "swim.min-sync-replicas", 0)
+        switch(primary, "subscribers may miss messages", 1, "--back")
+        replicas_go_first([(primary, replica)])
+        switch(primary, "restart an old primary", 1, "--back", "--takeover")
+        restart_with_module(primary)
+        wait_until(lambda: "resuming as primary" in primary.log(), "the old primary has read its log")
+        primary.runs_longer_than(1, "it could serve")
+        equal([server for server in cluster if server.ask("SET", "key", "value") == "OK"], [replica], "the writers")
+        switch(replica, "restart an old primary without the module", 1, "--back")
+
+
+@pytest.mark.module_only("from the module to a plain server")
+def test_a_replica_that_restarts_as_a_native_primary_is_not_taken_for_the_successor():
+    with Cluster(2, config=ON_DISK).start() as cluster:
+        primary, replica = cluster
+        cluster.create_small([primary], [(replica, primary)])
+        load_keys(cluster.addresses, KEYS)
+        cluster.wait_replicated()
+        write_nodes(replica, primary)
+        start_natively(replica, {"cluster-enabled": "no"})
+        load_keys([primary.address], KEYS, name="later")
+        switch(primary, "first start these with the module again", 2, "--back", "--takeover", f"{replica.host}:{replica.port}")
+        equal(primary.ask("SET", "key", "value"), "OK", "a write to the primary")
+
+
 @pytest.mark.module_only("from the module to a plain server")
 def test_back_to_a_plain_primary():
     """The same without a cluster: a replica that is started without the module, and becomes a primary."""

@@ -61,6 +61,15 @@ def test_the_rights_of_the_replicas_user_are_checked_on_the_primary():
     switch(primary, "primaryuser copy", 1, "--set")
 
 
+def test_the_rights_of_the_replicas_user_are_checked_on_redis_6():
+    primary, replica = plain_servers(2, version="redis-6.2")
+    primary.call("ACL", "SETUSER", "copy", "on", "nopass", "+psync", "+replconf", "+ping")
+    replica.call("CONFIG", "SET", "masteruser", "copy")
+    switch(primary, "the takeover needs CLIENT KILL", 2, "--set")
+    primary.call("ACL", "SETUSER", "copy", "+info", "+client", "+cluster", "+config|get", "+config|set")
+    switch(primary, "primaryuser copy", 1, "--set")
+
+
 def test_sentinels_are_not_overlooked_for_lack_of_rights():
     primary, _ = plain_servers(2)
     primary.call("ACL", "SETUSER", "operator", "on", ">word", "+@all", "~*", "resetchannels")

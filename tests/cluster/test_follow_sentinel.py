@@ -148,7 +148,7 @@ def back(servers, beside, application, primary):
     wait_named(beside.values(), heir)
     wait_until(lambda: all(follows(s, heir) for s in servers[:-1] if s is not heir), f"all follow {heir}", 60)
     equal(syncs(heir)[0], 0, f"full synchronizations of {heir}")
-    switch(primary, "Done", 0, "--back")
+    switch(primary, "Done: no server runs the module. Run CONFIG REWRITE", 0, "--back")
     return heir
 
 

@@ -24,8 +24,8 @@ def source_cluster(shards, replicas=0):
     return source
 
 
-def native_source(count):
-    source = Cluster(count, config=ON_DISK)
+def native_source(count, config=None):
+    source = Cluster(count, config=ON_DISK | (config or {}))
     for server in source:
         server.native = True
         server.config["swim.follow"] = list_of(source)
@@ -258,6 +258,17 @@ def test_a_forced_promotion_names_a_missing_majority():
     follower.start()
     reply = follower.connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", "FORCE")
     check("has no majority" in str(reply), reply)
+    wait_until(lambda: follower.call("CLUSTER", "FAILOVER", "TAKEOVER"), "the follower forms a shard of its own")
+    wait_until(lambda: follower.connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE"), "FORCE")
+    equal(missing_keys([follower.address], source.keys), [], "keys that are lost")
+
+
+def test_the_replicas_of_a_standby_that_rebalances_stay_in_their_shard():
+    source = source_cluster(1)
+    standby = standby_of(source, 2, {"swim.shards": 1, "swim.replicas": 1, "swim.rebalance": "yes"})
+    wait_until(lambda: follows(*standby) or follows(*reversed(standby.servers)), "one of its servers follows the other", 60)
+    standby[0].runs_longer_than(7, "a replica of an empty shard would have left it")
+    equal([server for server in standby if "leaving it" in server.log()], [], "servers that have left their shard")
 
 
 def test_a_cluster_that_was_migrated_in_place_can_have_a_standby():
@@ -285,6 +296,32 @@ def test_a_follower_applies_the_flushslot_of_a_native_source():
     source[0].call("SET", "c", 4)
     wait_until(lambda: all(sorted(server.call("KEYS", "*")) == ["b", "c", "{a}1"] for server in standby), "the keys are gone")
     wait_until_in_step(standby)
+
+
+@pytest.mark.versions("9", reason="earlier releases have no MIGRATESLOTS")
+def test_a_follower_waits_for_the_end_of_a_native_slot_migration():
+    source = native_source(2, {"enable-debug-command": "yes"})
+    source.create_small(source[:], [])
+    load_keys(source.addresses, KEYS)
+    source[0].call("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
+    source[0].call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 3000, "NODE", source[1].id())
+    wait_until(lambda: source[1].call("CLUSTER", "GETSLOTMIGRATIONS"), "the target has the import")
+    standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)}).start()
+    wait_until(lambda: any("is migrating slots" in server.log() for server in standby), "a follower waits")
+    source[0].call("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
+    wait_until_in_step(standby)
+    equal(len(standby.running()), 2, "the servers that are running")
+
+
+def test_a_new_server_of_a_promoted_cluster_does_not_join_the_demoted_one():
+    first = source_cluster(1)
+    second = standby_of(first, 1)
+    equal(command_takeover(second[0]), "OK", "the takeover")
+    wait_until(lambda: "SWIM.FOLLOW DEMOTE" in str(first[0].call("SWIM.STATUS")), "its status names DEMOTE")
+    demote(first, second)
+    wait_until_in_step(first)
+    (new,) = Cluster(1, config=second[0].config).start()
+    wait_until(lambda: follows(new, second[0]) and new.id() in second[0].nodes(), "it is a replica in the promoted cluster", 60)
 
 
 def test_standbys_with_different_names_stay_apart():

@@ -13,6 +13,7 @@ namespace {
 
 // On the way back a native server replicates from this one, and is promoted later.
 bool descends_from(std::string_view info, const std::string& history) {
+  if (history.empty()) return false;
   if (source::info_value(info, "role") == "master")
     return source::info_value(info, "master_replid2") == history;
   return source::info_value(info, "master_link_status") == "up" &&

@@ -26,7 +26,7 @@ class Fence {
 
   struct OwnShard {
     SlotSet slots;
-    std::string history;
+    std::string history;                           // It is empty until the shard has one of its own.
     std::function<bool(const NodeId&)> is_member;  // of this cluster
   };
 

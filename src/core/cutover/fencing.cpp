@@ -21,8 +21,10 @@ void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& res
   auto& s = *m.cutover;
   if (!s.fence || !m.primary_here) return;
   const auto is_member = [&](const NodeId& node) { return m.view.member(node) != nullptr; };
-  auto commands =
-      s.fence->on_probe(server, response, {m.log.slots().owned(), m.engine.report.history, is_member});
+  // The history of a loaded dump may be that of the source, which its own replicas continue too.
+  const auto& engine = m.engine.report;
+  const auto own_history = engine.history == engine.loaded.history ? "" : engine.history;
+  auto commands = s.fence->on_probe(server, response, {m.log.slots().owned(), own_history, is_member});
   if (commands.empty()) return;
   const bool is_native = commands.back().front() == "QUIT";
   m.note(

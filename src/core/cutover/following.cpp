@@ -89,12 +89,12 @@ void step_lag_meter(Machine& m) {
 void record_source(Machine& m) {
   auto& s = *m.cutover;
   const auto* shard = followed_shard(m);
+  const auto* logged = source_record(m);
   if (!is_follower(m) || !leads_shard(m) || !s.takeover.machine.is_idle() || source_is_this_cluster(m))
     return;
   if (shard == nullptr) return;
   const bool is_in_step = shard->continues(m.engine.report.history) && m.engine.report.link_up;
   if (!is_in_step && why_source_is_refused(m).empty()) return;
-  const auto* logged = source_record(m);
   SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, s.demoted_to, has_rejected_writes(m),
                       refused_history(m)};
   wanted.has_served = !is_in_step && logged != nullptr && logged->has_served;
@@ -218,7 +218,8 @@ bool source_is_this_cluster(const Machine& m) {
 std::optional<FollowedShard> last_followed(const Machine& m) {
   if (const auto* shard = followed_shard(m)) return FollowedShard{shard->primary, shard->slots};
   const auto* record = source_record(m);
-  return record == nullptr ? std::nullopt : record->followed;
+  if (record != nullptr) return record->followed;
+  return topology(m) == nullptr && m.engine.report.keys > 0 ? published_source(m) : std::nullopt;
 }
 
 const source::Topology* topology(const Machine& m) {

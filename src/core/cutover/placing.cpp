@@ -19,6 +19,9 @@ constexpr std::string_view no_copy_suffix = " new";
 
 std::string follower_key(const NodeId& node) { return "node:" + node.hex() + ":follows"; }
 
+// This copy of the source record outlasts CLUSTER FAILOVER TAKEOVER, which begins a new log.
+std::string source_key(const NodeId& node) { return "node:" + node.hex() + ":source"; }
+
 bool has_data(const EngineReport& engine) { return engine.keys > 0 || engine.link_up; }
 
 // ---- the other followers ----
@@ -195,6 +198,16 @@ void join_shard(Machine& m, const std::vector<Group>& followers) {
   move_by_itself(m, *shard);
 }
 
+// Two followers may join each other's shard at the same moment, which leaves one of them behind without a primary.
+void leave_abandoned_shard(Machine& m) {
+  const auto& named = m.log.primaryship();
+  const bool is_abandoned = m.is_replica_role() && m.view.has_left(named->node) && !m.log.slots().owns_any();
+  if (!is_abandoned || m.copy.grade() != CopyGrade::none || m.cutover->monitor.silence(m.now) || !may_move(m))
+    return;
+  m.note(NoteLevel::notice, "the follower of this shard has left it: looking for another place");
+  leave_by_itself(m);
+}
+
 void add_if_changed(const Machine& m, contract::Batch& batch, const std::string& key,
                     std::optional<std::string> wanted) {
   const auto* present = m.view.global().value(key);
@@ -229,7 +242,13 @@ void step_placing(Machine& m) {
     if (m.alone()) return;
   }
   if (topology(m) != nullptr && serve_as_spare(m, followers)) return;
-  if (is_follower(m)) join_shard(m, followers);
+  if (is_follower(m)) return join_shard(m, followers);
+  if (topology(m) != nullptr) leave_abandoned_shard(m);
+}
+
+std::optional<FollowedShard> published_source(const Machine& m) {
+  const auto* text = m.view.global().value(source_key(m.view.self()));
+  return text == nullptr ? std::nullopt : parse_followed_fields(*text);
 }
 
 void publish_place(Machine& m) {
@@ -244,6 +263,14 @@ void publish_place(Machine& m) {
   add_if_changed(
       m, batch, follower_key(m.view.self()),
       primary ? std::optional(primary->text().append(has_copy ? "" : no_copy_suffix)) : std::nullopt);
+  if (const auto* record = source_record(m);
+      record != nullptr && m.leased() && s.place.published != *record) {
+    s.place.published = *record;
+    constexpr std::size_t longest_value = 1'000;
+    const auto text = record->followed && !record->has_served ? followed_fields(*record->followed) : "";
+    add_if_changed(m, batch, source_key(m.view.self()),
+                   text.empty() || text.size() > longest_value ? std::nullopt : std::optional(text));
+  }
   if (!m.settings.slots) {  // The Sentinel port knows only gossip.
     const bool follows = topology(m) != nullptr && !s.was_ended && !(s.is_complete && cluster_has_slots(m));
     const auto* source = follows ? &topology(m)->shards.front().primary : nullptr;

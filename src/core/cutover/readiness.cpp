@@ -117,7 +117,11 @@ Readiness assess(const Machine& m, const Reports& reports) {
   for (const auto& [node, report] : reports) {
     if (report.may_lack_writes) result.notes.push_back(report.loss);
   }
-  if (result.is_complete) return result;
+  if (result.is_complete && m.settings.slots && unserved_slots(m).all()) {
+    result.is_complete = false;
+    result.missing.emplace_back("this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE");
+  }
+  if (m.cutover->is_complete) return result;
   for (const auto& [node, report] : reports) {
     for (const auto& note : report.notes) result.notes.push_back(member_address(m, node) + ": " + note);
   }

@@ -2,6 +2,7 @@
 // Each one stops this server, keeps what it has, and says what the operator can do.
 #include <algorithm>
 
+#include "base/mutation.hpp"
 #include "core/cutover/state.hpp"
 
 namespace vswim::core::cutover {
@@ -19,7 +20,8 @@ bool has_served(const Machine& m) { return source_record(m) != nullptr && source
 bool would_lose_data(const Machine& m, const source::Shard& shard) {
   const auto& own = m.engine.report;
   return shard.answers && own.keys > 0 && !shard.includes(own.history, own.offset) &&
-         (shard.keys * 2 < own.keys || shard.continues(refused_history(m)) || has_served(m));
+         (shard.keys * 2 < own.keys ||
+          (shard.continues(refused_history(m)) && VSWIM_RULE(cutover_refusal_lasts)) || has_served(m));
 }
 
 bool source_is_sound(Machine& m) {
@@ -34,6 +36,14 @@ bool source_is_sound(Machine& m) {
     warn_once(m, refusal);
   }
   return refusal.empty();
+}
+
+// The dump of a native primary describes its open slot imports, and a server without cluster mode crashes when it loads these.
+bool sends_unloadable_dump(Machine& m) {
+  const auto* shard = followed_shard(m);
+  if (shard == nullptr || !shard->is_migrating || topology(m)->runs_module) return false;
+  warn_once(m, shard->primary.text() + " is migrating slots: this server connects to it when that has ended");
+  return true;
 }
 
 bool accepts_any_source(const Machine& m) {
@@ -106,8 +116,12 @@ bool may_connect_to_source(Machine& m) {
   // A cutover has to catch up with a source that may already have given up its slots, and cannot be examined then.
   const bool takes_over =
       (!m.cutover->takeover.machine.is_idle() || cutover_record(m) != nullptr) && !s.is_detached;
-  s.is_detached = !(own.link_up || own.sync_in_progress || own.keys == 0 || accepts_any_source(m) ||
-                    takes_over || source_is_sound(m));
+  if (own.link_up || own.sync_in_progress) {
+    s.is_detached = false;
+  } else {
+    s.is_detached = !(own.keys == 0 || accepts_any_source(m) || takes_over || source_is_sound(m)) ||
+                    sends_unloadable_dump(m);
+  }
   return !s.is_detached;
 }
 

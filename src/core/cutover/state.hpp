@@ -45,6 +45,7 @@ struct Following {
     std::string offered;         // a shard that nobody follows, for which this server is the spare,
     Instant offered_since{};     // and since when
     Instant next_check{};
+    std::optional<SourceRecord> published;
     Ticket gossip;
   } place;
 
@@ -112,6 +113,7 @@ bool demote(Machine& m,
 // ---- placing.cpp ----
 void step_placing(Machine& m);
 void publish_place(Machine& m);
+std::optional<FollowedShard> published_source(const Machine& m);
 std::vector<Group> groups(const Machine& m);
 
 // ---- safeguards.cpp ----

@@ -5,6 +5,7 @@
 // free instead: for a place where a replica is missing, or for a shard of their own.
 #include <algorithm>
 
+#include "core/cutover/cutover.hpp"
 #include "core/machine.hpp"
 
 namespace vswim::core {
@@ -68,7 +69,7 @@ bool follows_elsewhere(const Machine& m) {
 }
 
 void check_emptied_shard(Machine& m) {
-  if (!may_move(m)) return;
+  if (!may_move(m) || cutover::awaits_slots(m)) return;  // No shard of a standby has slots.
   if (follows_elsewhere(m)) {
     m.note(NoteLevel::notice, "I'm a sub-replica! Reconfiguring myself to follow my primary to its shard");
     return move_by_itself(m, m.view.member(m.log.primaryship()->node)->shard);

@@ -140,8 +140,12 @@ void Monitor::finish_round(Instant now) {
 void Monitor::on_cluster(const ServerAddress& server, const ServerResponse& response) {
   const auto fail = [&](std::string_view reason) { last_error_ = server.text() + std::string(reason); };
   if (!response.is_complete(describe_cluster.size())) return fail(": " + response.error);
-  if (note_if_peer(server, response)) return;
   const auto& replies = response.replies;
+  if (const auto successor = successor_of_demoted(replies[cluster_info_reply], replies[settings_reply])) {
+    if (round_->tried_primaries.insert(*successor).second) round_->candidates.push_back(*successor);
+    return fail(" is a standby of " + successor->text());
+  }
+  if (note_if_peer(server, response)) return;
   const auto info = reply_text(replies[info_reply]);
   if (is_plain(replies[cluster_info_reply])) {
     if (!runs_module(info)) return on_standalone(server, info);
@@ -222,6 +226,16 @@ bool Monitor::note_if_peer(const ServerAddress& server, const ServerResponse& re
   if (has_same_name(replies[settings_reply]) && peers_.size() < most_servers)
     peers_[*id] = {{response.ip.empty() ? server.host : response.ip, server.port}, round_began_};
   return true;
+}
+
+// A server of the source that follows other servers than this one does has been replaced by them.
+std::optional<ServerAddress> Monitor::successor_of_demoted(const Reply& cluster_info,
+                                                           const Reply& settings) const {
+  const auto* value = value_of(settings, "swim.follow");
+  const auto theirs = value == nullptr ? std::nullopt : parse_addresses(reply_text(*value));
+  if (!theirs || std::ranges::find_first_of(*theirs, round_->settings.servers) != theirs->end())
+    return std::nullopt;
+  return parse_address(info_value(reply_text(cluster_info), "swim_follows"));
 }
 
 bool Monitor::has_same_name(const Reply& settings) const {

@@ -54,7 +54,7 @@ class Monitor {
     Settings settings;
     Stage stage = Stage::cluster;
     std::deque<ServerAddress> candidates{};     // for describing the cluster
-    std::set<ServerAddress> tried_primaries{};  // that standalone replicas have named
+    std::set<ServerAddress> tried_primaries{};  // that replicas and standbys have named
     std::set<ServerAddress> unknown_replicas{}, empty_peers{};
     std::map<std::uint64_t, ServerAddress> in_flight{};
     std::optional<Topology> topology{};
@@ -67,6 +67,7 @@ class Monitor {
   void on_primary(const ServerAddress& server, const ServerResponse& response);
   void on_replica(const ServerAddress& server, const ServerResponse& response);
   bool note_if_peer(const ServerAddress& server, const ServerResponse& response);
+  std::optional<ServerAddress> successor_of_demoted(const Reply& cluster_info, const Reply& settings) const;
   bool has_same_name(const Reply& settings) const;
   bool is_configured_alike(const Reply& settings) const;
   void keep_vanished_shards(Topology& next) const;

@@ -47,10 +47,8 @@ bool keeps_keys(const Shard& shard) {
   return primary != nullptr && primary->facts && primary->facts->keeps.any();
 }
 
-}  // namespace
-
 // Where their keys are; the others to the shard that has least.
-std::string remedy_of_unowned(const Cluster& cluster) {
+std::string way_to_assign(const Cluster& cluster) {
   if (cluster.slotless) {
     if (cluster.set_waits.empty()) {
       return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if all of its former "
@@ -84,6 +82,17 @@ std::string remedy_of_unowned(const Cluster& cluster) {
                   "nobody has: "
                 : "give them to somebody: ") +
          commands;
+}
+
+}  // namespace
+
+std::string remedy_of_unowned(const Cluster& cluster) {
+  const bool may_be_replaced =
+      !cluster.slotless && cluster.unowned().all() && std::ranges::any_of(cluster.shards, keeps_keys);
+  return (may_be_replaced ? "if a standby has taken over, assign no slots here, and make this cluster follow "
+                            "it with SWIM.FOLLOW DEMOTE. Otherwise "
+                          : "") +
+         way_to_assign(cluster);
 }
 
 }  // namespace vswim::core::status

@@ -34,10 +34,12 @@ class CutoverRun {
 
   RunResult run(Duration faults) {
     const bool is_forced = rng_.chance(500'000);
-    result_.conditions += is_forced ? " forced" : " orderly";
+    const bool is_emptied = is_forced && rng_.chance(300'000);
+    result_.conditions += is_emptied ? " emptied" : is_forced ? " forced" : " orderly";
     cluster_.run_for(seconds(3));
     follow_through_faults(faults);
-    if (become_ready()) is_forced ? take_over_by_force() : take_over_in_order();
+    if (become_ready())
+      is_emptied ? take_over_from_emptied_source() : is_forced ? take_over_by_force() : take_over_in_order();
     result_.violations = cluster_.oracle().violations;
     result_.coverage = cluster_.oracle().coverage;
     result_.hash = cluster_.oracle().hash();
@@ -211,7 +213,7 @@ class CutoverRun {
     const auto reply = ask({"TAKEOVER", "FORCE"});
     tell("TAKEOVER FORCE: " + reply);
     if (!reply.starts_with("+OK, but writes") &&
-        reply.find("no server that answers has a copy") == std::string::npos)
+        reply.find("no server that can take over has a copy") == std::string::npos)
       cluster_.oracle().violations.add("liveness", "all", cluster_.now(),
                                        "a forced takeover replies " + reply);
     if (!reply.starts_with("+OK") ||
@@ -220,6 +222,36 @@ class CutoverRun {
     ++cluster_.oracle().coverage.cutovers;
     if (reply.find("keys on two servers") == std::string::npos) clients_.expect(newest);
     let_source_return();
+  }
+
+  // The source restarts without its data, and its clients then write enough keys to make it look whole.
+  void take_over_from_emptied_source() {
+    CutoverClients::Values written_once;
+    cluster_.run_for(seconds(3));
+    for (const auto& key : clients_.keys()) {
+      source_.write(*source_.owner_of(core::key_slot(key)), "{" + key + "}once", "1");
+      written_once["{" + key + "}once"] = 1;
+    }
+    cluster_.run_for(time_to_settle);
+    tell("restarts the source without its data");
+    for (auto& server : source_.servers()) {
+      source_.stop(server);
+      server.dump.reset();
+      if (server.announced.none()) continue;
+      source_.start(server);
+      server.serves_from = cluster_.now() + seconds(5);
+    }
+    cluster_.run_for(time_to_settle);
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (rng_.chance(400'000)) cluster_.restart(index);
+    }
+    cluster_.run_for(time_to_settle);
+    for (auto& server : source_.servers()) source_.stop(server);
+    run_up_to(3'000);
+    tell("TAKEOVER FORCE: " + ask({"TAKEOVER", "FORCE"}));
+    if (!expect("the forced takeover completes", [&] { return serves_everything(); })) return;
+    ++cluster_.oracle().coverage.cutovers;
+    clients_.expect(written_once);
   }
 
   void let_source_return() {

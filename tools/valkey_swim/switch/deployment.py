@@ -84,6 +84,7 @@ class Server:
 
     # Only a server with the module has these.
     follow_setting: list[str] = dataclasses.field(default_factory=list)  # swim.follow
+    confirms_writes: bool = False  # swim.min-sync-replicas
     sentinel_port: str = "0"
     sentinel_name: str = ""
     follow_report: dict[str, Any] = dataclasses.field(default_factory=dict)  # SWIM.FOLLOW JSON
@@ -100,8 +101,28 @@ class Server:
     def has_slots(self) -> bool:
         return any("myself" in node.flags and node.slots for node in self.nodes)
 
-    def has_data_of(self, other: Server) -> bool:
-        return other.replication["master_replid"] in (self.replication["master_replid"], self.replication["master_replid2"])
+    @property
+    def slot_ranges(self) -> list[tuple[int, int]]:
+        own = [slots.split("-") for node in self.nodes if "myself" in node.flags for slots in node.slots]
+        return [(int(bounds[0]), int(bounds[-1])) for bounds in own if not bounds[0].startswith("[")]
+
+    def competes_with(self, other: Server) -> bool:
+        """Both of these primaries accept writes for the same keys."""
+        return self.standalone or any(first <= other_last and other_first <= last
+                                      for first, last in self.slot_ranges for other_first, other_last in other.slot_ranges)
+
+    def can_succeed(self, primary: Server) -> bool:
+        if self.is_primary:
+            return self.competes_with(primary) and has_taken_over(self.replication, primary.replication)
+        return (self.replication["master_replid"] == primary.replication["master_replid"]
+                and self.replication["master_link_status"] == "up")
+
+
+def has_taken_over(successor: dict[str, str], primary: dict[str, str]) -> bool:
+    """The arguments are their replies to INFO replication. A paused primary still adds a PING to its stream now and then."""
+    ping_bytes, most_pings = len("*1\r\n$4\r\nPING\r\n"), 60
+    gap = int(primary["master_repl_offset"]) - (int(successor["second_repl_offset"]) - 1)
+    return successor["master_replid2"] == primary["master_replid"] and gap in range(0, ping_bytes * most_pings, ping_bytes)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -129,8 +150,7 @@ class Deployment:
     def successors_of(self, primary: Server) -> list[Server]:
         """Returns the native servers that have the primary's data. One that has already taken over comes first."""
         natives = self.of_kind(Kind.NATIVE_PRIMARY) + self.of_kind(Kind.NATIVE_REPLICA)
-        return [server for server in natives
-                if server.has_data_of(primary) and server.replication.get("master_link_status") != "down"]
+        return [server for server in natives if server.can_succeed(primary)]
 
 
 def list_addresses(servers: Iterable[Server]) -> str:

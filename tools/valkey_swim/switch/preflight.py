@@ -7,6 +7,8 @@ from .deployment import Deployment, Kind, NativeFacts, Server, list_addresses
 
 SLOTS = 16384
 OLDEST_REDIS, NEWEST_REDIS = (6, 2), (7, 2)
+SPLIT_PUBSUB = ("a message sent with PUBLISH does not pass between servers with and without the module. Until all have been "
+                "restarted, subscribers may miss messages; keep them and their publishers on the primaries")
 
 
 def server_obstacles(server: Server, facts: NativeFacts, as_set: bool) -> Iterator[str]:
@@ -103,6 +105,8 @@ def notes(deployment: Deployment) -> list[str]:
     found += [f"{sentinel.address}: this Sentinel was not checked ({sentinel.problem}). Make sure that it watches no other "
               "primary and has no ACL users (see swim.sentinel-users), or give its password in SENTINEL_AUTH"
               for sentinel in deployment.sentinels() if sentinel.problem]
+    if any(server.nodes for server in deployment.of_kind(Kind.NATIVE_PRIMARY)):
+        found.append(SPLIT_PUBSUB)
     if not deployment.of_kind(Kind.FOLLOWER):
         found.append("give all servers the same swim.secret-file, or anybody who reaches the cluster bus can join")
     if silent := deployment.of_kind(Kind.SILENT):

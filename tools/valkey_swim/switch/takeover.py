@@ -7,7 +7,7 @@ from typing import Any, Callable, NoReturn
 
 from ..connection import Access, Connection
 from ..errors import ErrorReply, Failure
-from .deployment import Deployment, Kind, Server
+from .deployment import Deployment, Kind, Server, has_taken_over
 from .survey import connect, sentinel_access
 from .way_back import step_before_handing_back
 
@@ -57,6 +57,7 @@ class HandBack:
         self._primaries = deployment.serving()
         shards = [(primary, deployment.successors_of(primary)) for primary in self._primaries]
         self._pending = [(primary, successors) for primary, successors in shards if not successors[0].is_primary]
+        self._promoted = [(primary, successors[0]) for primary, successors in shards if successors[0].is_primary]
 
     def run(self) -> None:
         named_before = self._primaries_named_by_sentinels()
@@ -76,8 +77,12 @@ class HandBack:
     def _pause_and_catch_up(self) -> None:
         """This step can still be undone."""
         try:
-            for primary, _ in self._pending:
+            for primary in self._primaries:
                 self._ask(primary, "CLIENT", "PAUSE", str(PAUSE_MS), "WRITE")
+            for primary, successor in self._promoted:
+                if not has_taken_over(successor.replication, self._replication(primary)):
+                    self._ask(primary, "CLIENT", "UNPAUSE")
+                    raise Failure(f"{successor.address} lacks writes of {primary.address}")
             wait_for(self._successors_have_caught_up, CATCH_UP_S, "the replicas did not catch up in time")
         except Failure as failure:
             self._undo(failure)
@@ -113,9 +118,14 @@ class HandBack:
             self._ask(primary, "CONFIG", "SET", "tls-port", "0")
         for client_type in ("normal", "pubsub"):
             self._ask(primary, "CLIENT", "KILL", "TYPE", client_type)
+        if not primary.standalone:  # Otherwise it would serve them again if it were restarted with the module.
+            self._ask(primary, "CLUSTER", "DELSLOTSRANGE", *(str(bound) for run in primary.slot_ranges for bound in run))
 
     def _offset(self, server: Server) -> int:
-        return int(self._connections[server.address].fields("INFO", "replication")["master_repl_offset"])
+        return int(self._replication(server)["master_repl_offset"])
+
+    def _replication(self, server: Server) -> dict[str, str]:
+        return self._connections[server.address].fields("INFO", "replication")
 
     def _ask(self, server: Server, *words: str) -> Any:
         return self._connections[server.address].ask(*words)

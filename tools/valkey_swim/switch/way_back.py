@@ -4,30 +4,67 @@ from __future__ import annotations
 from ..errors import Failure
 from .advice import Advice, Outcome, next_step
 from .deployment import Deployment, Kind, Server, list_addresses
+from .preflight import SPLIT_PUBSUB
 
 NODE_TIMEOUT_MS = 600_000  # The primaries do not answer on the native cluster bus, and must not count as failed meanwhile.
 
 
 def advise_back(deployment: Deployment, program: str) -> Advice:
+    if replaced := replaced_primaries(deployment):
+        how = how_to_start_natively(replaced[0], deployment, program)
+        return next_step(f"restart an old primary without the module: {replaced[0].address}\n"
+                         f"Any writes that it has accepted since the handover are lost.\n{how}")
     if followers := deployment.of_kind(Kind.FOLLOWER):
         return next_step(f"restart these as they were before the module: {list_addresses(followers)}")
     if step := step_before_handing_back(deployment, program):
         return next_step(step)
     if primaries := deployment.serving():
-        return next_step(f"hand the slots back. {program} --back --takeover {primaries[0].address}")
+        return next_step(f"hand the slots back. {program} --back --takeover {primaries[0].address}\n"
+                         "First remove the module from the configuration of these primaries. If one of a set is restarted with "
+                         "the module afterwards, it accepts writes that are then lost.")
     if old := deployment.of_kind(Kind.SILENT):
         how = how_to_start_natively(old[0], deployment, program)
         return next_step(f"restart an old primary without the module: {old[0].address}\n{how}")
-    reminder = "" if deployment.servers[0].standalone else " Set cluster-node-timeout back."
+    reminder = " Set cluster-node-timeout back."
+    if deployment.servers[0].standalone:
+        reminder = " Run CONFIG REWRITE on each server, or correct replicaof in its file: the primary must not have that line."
     return Advice(Outcome.DONE, f"Done: no server runs the module.{reminder} Before another migration, delete nodes.conf.swim* "
                                 "in each server's folder (the names begin with that of cluster-config-file).")
 
 
+def replaced_primaries(deployment: Deployment) -> list[Server]:
+    """Returns the servers that have handed their slots back, and were then restarted with the module."""
+    def was_replaced(server: Server, native: Server) -> bool:
+        is_known = any("myself" in own.flags and own.id == node.id for own in server.nodes for node in native.nodes)
+        return is_known and (not server.has_slots or native.competes_with(server) and not native.can_succeed(server))
+
+    return [server for server in deployment.of_kind(Kind.FOLLOWER, Kind.MEMBER)
+            if any(was_replaced(server, native) for native in deployment.of_kind(Kind.NATIVE_PRIMARY))]
+
+
+def stray_primaries(deployment: Deployment) -> list[Server]:
+    """Returns the native primaries that have not taken over from a primary with the module, as far as their data shows."""
+    serving = deployment.serving()
+    return [server for server in deployment.of_kind(Kind.NATIVE_PRIMARY)
+            if any(not server.has_slots or server.competes_with(primary) for primary in serving)
+            and not any(server.can_succeed(primary) for primary in serving)]
+
+
 def step_before_handing_back(deployment: Deployment, program: str) -> str | None:
     """Returns None if native replicas are ready to take over from every primary."""
+    if strays := stray_primaries(deployment):
+        return (f"start these with the module again: {list_addresses(strays)}\n"
+                "They are primaries, but lack writes of the primary with the module. Check replicaof or cluster-config-file in "
+                "their configuration. Writes that they have accepted are lost.\n"
+                "Do not do this if the slots have been handed back to them, and an old primary was then restarted with the "
+                "module. Restart that one as their replica instead; the writes that it has accepted since then are lost.")
+    if confirming := [server for server in deployment.of_kind(Kind.MEMBER) if server.confirms_writes]:
+        return (f"run CONFIG SET swim.min-sync-replicas 0 on {list_addresses(confirming)}\n"
+                "Replicas without the module cannot confirm writes, so all writes would be refused.")
     if replicas := [server for server in deployment.of_kind(Kind.MEMBER) if not server.is_primary]:
         how = how_to_start_natively(replicas[0], deployment, program)
-        return f"restart a replica without the module: {replicas[0].address}\n{how}"
+        note = "" if replicas[0].standalone else f"\nnote: {SPLIT_PUBSUB}"
+        return f"restart a replica without the module: {replicas[0].address}\n{how}{note}"
     serving = deployment.serving()
     if idle := [server for server in deployment.of_kind(Kind.MEMBER, Kind.ARBITER) if server not in serving]:
         return f"shut down the arbiters one by one, and start a Sentinel on each sentinel port: {list_addresses(idle)}"
@@ -39,6 +76,8 @@ def step_before_handing_back(deployment: Deployment, program: str) -> str | None
 def how_to_start_natively(server: Server, deployment: Deployment, program: str) -> str:
     """Explains how the server becomes a replica without the module."""
     primaries = [other for other in deployment.answering() if other.kind is not Kind.ARBITER and other.is_primary]
+    if server.is_primary or server.kind is Kind.FOLLOWER:
+        primaries = deployment.of_kind(Kind.NATIVE_PRIMARY)
     if not primaries:
         raise Failure("no primary answers")
     if primaries[0].standalone:
@@ -49,6 +88,7 @@ def how_to_start_natively(server: Server, deployment: Deployment, program: str) 
         )
     return (
         f"    {program} --nodes-conf {server.address} {primaries[0].address} > nodes.new\n"
-        "Then end it, put that file in its folder as nodes.conf, and start it without loadmodule and the swim.* lines, with:\n"
+        "Then end it, and put that file in its folder under the name in cluster-config-file (nodes.conf by default).\n"
+        "Start it without loadmodule and the swim.* lines, with:\n"
         f"    cluster-enabled yes\n    cluster-node-timeout {NODE_TIMEOUT_MS}"
     )
