@@ -76,6 +76,9 @@ void Provider::State::start_join(Instant now, const contract::JoinCluster& opera
     return;
   }
   auto endpoints = of_seeds ? strange_seeds() : operation.endpoints;
+  // Servers that have lost their disks may find each other before their cluster invites them. They can still go there one by one.
+  if (of_seeds && operation.leaves && refused_inviter)
+    endpoints.insert(endpoints.begin(), *std::exchange(refused_inviter, std::nullopt));
   if (endpoints.empty()) {
     complete(operation.ticket, contract::Outcome::failed, "no address to join");
     return;
@@ -139,6 +142,7 @@ void Provider::State::on_join_request(Instant now, const Address& peer, const wi
   const bool asker_stays = !request.alone || (alone() && request.members > 1);
   if (asker_stays && !alone()) {
     answer.reason = "that node is in another cluster of several nodes: two clusters cannot be merged";
+    refused_inviter = peer;
   } else if (reset || leaving || (i_join && (join->write != 0 || record.node > joiner))) {
     answer.reason = "busy";
   } else if (asker_stays) {

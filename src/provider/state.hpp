@@ -203,6 +203,7 @@ struct Provider::State {
   Instant no_switch_until{};  // we accepted a joiner: our cluster id must not change under it, and we are not
                               // alone
   NodeId accepted_joiner;
+  std::optional<Address> refused_inviter;
 
   // view
   bool view_dirty = true;

@@ -98,6 +98,19 @@ def test_a_primary_that_has_handed_back_does_not_serve_after_a_restart_with_the_
         switch(replica, "restart an old primary without the module", 1, "--back")
 
 
+@pytest.mark.module_only("from the module to a native cluster")
+def test_slots_are_not_handed_back_to_replicas_with_an_outdated_slot_map():
+    with Cluster(4, config=ON_DISK).start() as cluster:
+        pairs = [(cluster[0], cluster[2]), (cluster[1], cluster[3])]
+        cluster.create_small(cluster[:2], [(replica, primary) for primary, replica in pairs])
+        cluster.wait_replicated()
+        replicas_go_first(pairs)
+        switch(cluster[0], "Next: hand the slots back", 1, "--back")
+        wait_until(lambda: cluster[0].call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", cluster[1].id()), "a move")
+        wait_until(lambda: 0 in cluster[1].nodes()[cluster[1].id()].slots(), "the slots have moved")
+        switch(cluster[0], "Slots have moved since", 2, "--back", "--takeover")
+
+
 @pytest.mark.module_only("from the module to a plain server")
 def test_a_replica_that_restarts_as_a_native_primary_is_not_taken_for_the_successor():
     with Cluster(2, config=ON_DISK).start() as cluster:

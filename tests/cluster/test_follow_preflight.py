@@ -31,6 +31,7 @@ def wait_watched(primary):
     ({"appendonly": "yes"}, "each restart copies all data", 1),
     ({"save": '""'}, "no dump is saved", 1),
     ({"replica-priority": 0}, "replica-priority 0 does not keep", 1),
+    ({"unixsocket": "server.sock"}, "cannot close a unix socket", 1),
 ])
 def test_a_setting_is_named(config, words, code):
     switch(plain_servers(3, config)[0], words, code, "--set")

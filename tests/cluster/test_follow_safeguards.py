@@ -94,6 +94,20 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_from_the_dump_of_its
     equal(follower.call("DBSIZE"), 100, "the keys of the follower")
 
 
+def test_a_follower_keeps_its_keys_when_the_source_is_upgraded_to_a_redis_that_it_cannot_read():
+    source, follower = plain_servers(2, {"appendonly": "yes"}, "redis-7.2")
+    fill(source, "old")
+    follower.call("CONFIG", "SET", "appendonly", "no")
+    migrate(follower)
+    wait_ready([follower])
+    end(source)
+    source.version = "redis-7.4"
+    source.start()
+    wait_until(lambda: "runs Redis 7.4" in str(follow(follower)["missing"]), "the follower has seen the new release")
+    follower.runs_longer_than(2, "it could have begun a sync")
+    equal((follower.call("DBSIZE"), source.fields("INFO", "stats")["sync_full"]), (100, "0"), "its keys, and the full syncs")
+
+
 def test_a_forced_takeover_chooses_the_append_only_file_of_the_old_primary():
     old, follower = plain_servers(2, {"appendonly": "yes", "save": '""'})
     fill(old, "old")

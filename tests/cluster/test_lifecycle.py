@@ -56,6 +56,11 @@ PINNED = {
     "single_seed": """
         shards=0 replicas=2 files=none seeds=first announce=replica-port
         rollout""",
+    "single_seed_and_another_server_are_replaced": """
+        shards=0 replicas=3 files=dumps seeds=first
+        replace any 3
+        replace any 0
+        wait 12""",
     "failed_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes announce=cluster-ip
         fail_disk_if_ok primary 0

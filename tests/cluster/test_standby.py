@@ -263,10 +263,38 @@ def test_a_forced_promotion_names_a_missing_majority():
     equal(missing_keys([follower.address], source.keys), [], "keys that are lost")
 
 
+def follower_and_replica(source, config=None):
+    standby = standby_of(source, 2, config)
+    wait_until(lambda: follows(*standby) or follows(*reversed(standby.servers)), "one of its servers follows the other", 60)
+    return sorted(standby, key=lambda server: not follows(server, source[0]))
+
+
+def test_a_forced_promotion_does_not_overwrite_a_replica_with_a_newer_copy():
+    source = source_cluster(1)
+    follower, replica = follower_and_replica(source)
+    follower.call("SAVE")
+    keys = source.keys | load_keys(source.addresses, KEYS, name="later")
+    wait_until(lambda: replica.call("DBSIZE") == len(keys), "the replica has all keys")
+    follower.runs_longer_than(3, "both know what they follow")
+    replica.call("SAVE")
+    replica.stop()
+    source.kill()
+    follower.kill()
+    replica.kill()
+    follower.start()
+    follower.runs_longer_than(3, "it is the first one back")
+    replica.start()
+    replica.runs_longer_than(3, "their shard has a majority again")
+    reply = str(follower.connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", "FORCE"))
+    if f":{replica.port} " in reply and "has a newer copy" in reply:  # Otherwise the two have exchanged their roles already.
+        replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    wait_until(lambda: replica.connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE"), "FORCE")
+    equal(missing_keys([replica.address], keys), [], "keys that are lost")
+
+
 def test_the_replicas_of_a_standby_that_rebalances_stay_in_their_shard():
     source = source_cluster(1)
-    standby = standby_of(source, 2, {"swim.shards": 1, "swim.replicas": 1, "swim.rebalance": "yes"})
-    wait_until(lambda: follows(*standby) or follows(*reversed(standby.servers)), "one of its servers follows the other", 60)
+    standby = follower_and_replica(source, {"swim.shards": 1, "swim.replicas": 1, "swim.rebalance": "yes"})
     standby[0].runs_longer_than(7, "a replica of an empty shard would have left it")
     equal([server for server in standby if "leaving it" in server.log()], [], "servers that have left their shard")
 
@@ -330,6 +358,10 @@ def test_standbys_with_different_names_stay_apart():
     for standby in standbys:
         wait_until(lambda s=standby: follows(*s) or follows(*reversed(s.servers)), "one of its servers follows the other", 60)
         equal(standby[0].cluster_info()["cluster_known_nodes"], "2", "the members of a standby")
+    equal(command_takeover(standbys[0][0]), "OK", "the takeover by the first standby")
+    reply = standbys[1][0].connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER")
+    check("nothing has changed" in str(reply), reply)
+    equal(writable_halves(standbys[1]), [], "what the second standby takes writes for")
 
 
 def test_users_are_changed_and_deleted_with_those_of_the_source():

@@ -68,6 +68,11 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
   }
   if (const auto obstacle = force_ ? "" : in.find_obstacle(phase.reports); !obstacle.empty())
     return Outcome{"ERR not ready, nothing has changed: " + obstacle, {}};
+  if (const auto newer = replica_with_newer_copy(phase.reports))
+    return Outcome{"ERR nothing has changed: " + in.name_of(*newer) +
+                       " has a newer copy than the follower of its shard. Run CLUSTER FAILOVER TAKEOVER "
+                       "there, and repeat this command",
+                   {}};
   const Stage goal =
       force_ ? Stage::complete
              : Stage::prepared;  // A forced cutover is never undone, so no shard waits for another.

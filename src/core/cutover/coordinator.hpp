@@ -31,6 +31,7 @@ class Coordinator {
     std::function<std::string(const Reports&)>
         find_obstacle;  // It returns an empty text if a cutover would succeed.
     HasAddress has_address{};
+    std::function<std::string(const NodeId&)> name_of = &NodeId::hex;
   };
   struct Output {
     std::vector<std::pair<NodeId, Request>> requests;

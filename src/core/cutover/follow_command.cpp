@@ -175,6 +175,7 @@ bool step_coordinator(Machine& m) {
                              const auto missing = assess(m, reports).missing;
                              return missing.empty() ? "" : missing.front();
                            }};
+  input.name_of = [&](const NodeId& node) { return m.name_of(node); };
   input.has_address = [&](const NodeId& node, const std::string& address) {
     return endpoint_of(m.view, m.settings, node).is_at(address);
   };

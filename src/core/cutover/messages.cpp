@@ -88,7 +88,9 @@ std::string fields_of(const Report& report) {
          " slots=" + slots_text(report.slots, slot_count) +
          " keys=" + slots_text(report.with_keys, slot_count) +
          " copy=" + std::to_string(static_cast<int>(report.copy)) +
-         " count=" + std::to_string(report.key_count) + (report.is_demoted ? " demoted=1" : "");
+         " count=" + std::to_string(report.key_count) +
+         (report.follower ? " follower=" + report.follower->hex() : "") +
+         (report.is_demoted ? " demoted=1" : "");
 }
 
 std::optional<Message> decode_report(Words words, std::string_view fields) {
@@ -112,6 +114,7 @@ std::optional<Message> decode_report(Words words, std::string_view fields) {
   report.copy = static_cast<CopyKind>(
       parse_number(field_of(fields, "copy"), static_cast<std::uint64_t>(CopyKind::withheld)).value_or(0));
   report.key_count = parse_number(field_of(fields, "count"), largest_value).value_or(0);
+  report.follower = NodeId::parse(field_of(fields, "follower"));
   report.is_demoted = field_of(fields, "demoted") == "1";
   return report;
 }

@@ -58,7 +58,8 @@ struct Report {
   SlotSet slots{}, with_keys{};  // of the followed shard, and of the copy; only in a forced cutover
   CopyKind copy = CopyKind::ordinary;
   std::uint64_t key_count = 0;
-  bool is_demoted = false;  // It follows the servers that the request names.
+  std::optional<NodeId> follower{};  // A replica names the follower of its shard.
+  bool is_demoted = false;           // It follows the servers that the request names.
 };
 
 using Message = std::variant<Request, Report>;

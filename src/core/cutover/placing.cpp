@@ -236,7 +236,10 @@ void step_placing(Machine& m) {
   const auto followers = groups(m);
   if (topology(m) != nullptr && !m.settings.arbiter) choose_shard(m, followers);
   if (!s.takeover.machine.is_idle()) return;
-  const bool may_meet = (is_follower(m) || m.settings.arbiter) && (m.alone() || !s.is_complete);
+  // A replica loses its lease if its follower and it have ended up in different clusters.
+  const bool is_stranded = !m.leased() && m.is_replica_role() && !cluster_has_slots(m);
+  const bool may_meet =
+      (is_follower(m) || m.settings.arbiter || is_stranded) && (m.alone() || !s.is_complete);
   if (auto others = may_meet ? servers_to_meet(m) : std::vector<Address>{}; !others.empty()) {
     look_at(m, std::move(others));
     if (m.alone()) return;
@@ -255,8 +258,10 @@ void publish_place(Machine& m) {
   auto& s = *m.cutover;
   if (!next_may_go(m, s.place.gossip)) return;
   contract::Batch batch;
-  const auto& engine = m.engine.report;
-  const bool has_copy = has_data(engine) && !engine.sync_in_progress && !s.place.is_reassigned;
+  // Only a recent copy counts, so that no follower becomes the replica of one with older data.
+  constexpr Duration longest_lag = seconds(5);
+  const auto age = lag(m, m.now);
+  const bool has_copy = age && *age < longest_lag && !s.place.is_reassigned;
   const auto primary = s.takeover.machine.is_idle()
                            ? primary_to_follow(m)
                            : std::optional(s.takeover.machine.record().source.primary);

@@ -38,9 +38,11 @@ bool source_is_sound(Machine& m) {
   return refusal.empty();
 }
 
+// Valkey cannot load the dumps of Redis 7.4, and would lose its own copy in the attempt.
 // The dump of a native primary describes its open slot imports, and a server without cluster mode crashes when it loads these.
 bool sends_unloadable_dump(Machine& m) {
   const auto* shard = followed_shard(m);
+  if (shard != nullptr && !shard->unsupported_redis.empty() && m.engine.report.keys > 0) return true;
   if (shard == nullptr || !shard->is_migrating || topology(m)->runs_module) return false;
   warn_once(m, shard->primary.text() + " is migrating slots: this server connects to it when that has ended");
   return true;

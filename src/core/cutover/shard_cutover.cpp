@@ -151,7 +151,7 @@ ShardCutover::Next ShardCutover::advance(const Prepared& phase, const Input& in,
   return Pausing{in.now};
 }
 
-ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input&, Output& out) {
+ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, Output& out) {
   const auto response = call(
       {{"CLIENT", "PAUSE", pause_ms, "WRITE"}, read_nodes, read_info, try_deletion, try_config_set}, out);
   if (!response) return std::nullopt;
@@ -162,8 +162,9 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input&, Out
   const auto state = source::parse_server_state(response->replies[2], response->replies[1]);
   if (!state || !state->position) return fail("it is no primary any more", Releasing{});
   const auto& slots = record_.source.slots;
-  const bool were_deleted =
-      state->slots.none() && (state->slots_of_others & slots).none();  // by an earlier attempt
+  const bool were_deleted = state->slots.none() && (state->slots_of_others & slots).none();
+  if (were_deleted && !in.cluster_has_slots && !order_.forced_slots)
+    return fail("it has no slots any more, so another standby may have taken over", Releasing{});
   if (!state->is_standalone && !were_deleted && (state->has_open_slots || state->slots != slots))
     return fail("its slots are being moved", Releasing{});
   return CatchingUp{{phase.since, {state->is_standalone, state->runs_module}, *state->position}};

@@ -31,7 +31,7 @@ bool ranks_before(Entry a, Entry b) {
 
 // A server that has restarted while the source was gone may not know its primary. Its history shows whose copy it has.
 std::string primary_of(const Report& report, const Reports& reports) {
-  if (!report.primary.empty() || !report.version.known()) return report.primary;
+  if (!report.primary.empty() || !report.version.known() || report.follower) return report.primary;
   const auto same = std::ranges::find_if(reports, [&](const auto& other) {
     return !other.second.primary.empty() && other.second.version.history == report.version.history;
   });
@@ -61,6 +61,17 @@ struct Choice {
 bool is_in_touch(const Report& report) { return report.is_linked && report.lag && *report.lag < seconds(1); }
 
 }  // namespace
+
+std::optional<NodeId> replica_with_newer_copy(const Reports& reports) {
+  for (const auto& [node, replica] : reports) {
+    const auto found = replica.follower ? reports.find(*replica.follower) : reports.end();
+    if (found == reports.end() || replica.key_count == 0) continue;
+    const auto& follower = found->second;
+    if (follower.is_linked || follower.reached != Stage::none) continue;
+    if (follower.copy == CopyKind::none || supersedes(replica.version, follower.version)) return node;
+  }
+  return std::nullopt;
+}
 
 Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,
                              const SlotSet& unserved, const HasAddress& has_address) {

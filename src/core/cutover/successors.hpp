@@ -20,6 +20,9 @@ struct Successors {
   SlotSet without_copy;  // No successor gets these slots.
 };
 
+// Finds a replica whose follower has restarted with less than it, or has been emptied by a full sync that failed.
+std::optional<NodeId> replica_with_newer_copy(const Reports& reports);
+
 // Copies of the same shard are ranked as in a failover. The source may have moved slots after it last described itself, so a slot
 // goes to the follower that has its keys. `source_shards` is the newest topology that the coordinator has, and may be empty.
 Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,

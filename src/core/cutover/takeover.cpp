@@ -54,7 +54,8 @@ DataVersion position_of_copy(const Machine& m) {
 
 CopyKind kind_of_copy(const Machine& m) {
   const auto& engine = m.engine.report;
-  if (engine.keys == 0) return position_of_copy(m).known() ? CopyKind::ordinary : CopyKind::none;
+  const bool is_whole = m.copy.is_current() || m.copy.is_behind() || m.copy.is_as_loaded();
+  if (engine.keys == 0) return is_whole && position_of_copy(m).known() ? CopyKind::ordinary : CopyKind::none;
   if (!refused_history(m).empty() && !m.cutover->safeguards.accepts_source) return CopyKind::withheld;
   const bool is_native_file =
       engine.loaded_append_only && m.copy.is_as_loaded() && !position_of_copy(m).known();
@@ -88,6 +89,11 @@ Report own_report(const Machine& m, std::uint64_t id, bool with_slots) {
     report.error = "the shard of " + m.name_of(m.view.self()) +
                    " has no majority. If that lasts, start its other servers, or run CLUSTER FAILOVER "
                    "TAKEOVER at this one";
+  if (m.is_replica_role() && !s.shard_has_had_slots) {
+    report.follower = m.log.primaryship()->node;
+    report.version = position_of_copy(m);
+    report.key_count = m.engine.report.keys;
+  }
   if (!is_follower(m) || source_is_this_cluster(m) || s.place.joins_group) return report;
   const auto followed = machine.is_idle() ? last_followed(m) : machine.record().source;
   if (followed) add_follower_state(m, *followed, report);
@@ -215,7 +221,8 @@ ShardCutover::Input input_of(const Machine& m) {
           .logged = cutover_record(m),
           .log_has_slots = cutover_record(m) != nullptr && m.log.slots().owns_any(),
           .serves = m.primary_here,
-          .source_failed_over = !machine.is_idle() && source_answers_for(m, slots, primary)};
+          .source_failed_over = !machine.is_idle() && source_answers_for(m, slots, primary),
+          .cluster_has_slots = !machine.is_idle() && !unserved_slots(m).all()};
 }
 
 void obey(Machine& m, const Request& request) {

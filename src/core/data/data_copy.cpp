@@ -25,12 +25,15 @@ void DataCopy::on_report(const EngineReport& report, bool of_ancestor) {
   };
   // A full sync may have begun, or even ended, since the last report.
   if (!report.link_up || !is_current()) remember();
+  // A sync that loads from its socket blocks the server, so it may have removed the keys and failed between two reports.
+  const bool was_emptied = has_keys_ && report.keys == 0 && !report.link_up && report.offset <= offset_;
   has_keys_ = report.keys > 0;
+  offset_ = std::max<std::uint64_t>(report.offset, 1);  // A replica without a primary reports at least 1.
   of_ancestor_ = of_ancestor;
   loaded_ = report.loaded;
   live_ = report.version;
   if (is_as_loaded()) owner_ = report.loaded_of;
-  if (report.is_replica && report.sync_in_progress && is_intact()) enter(State::incomplete);
+  if (report.is_replica && (report.sync_in_progress || was_emptied) && is_intact()) enter(State::incomplete);
   if (!report.link_up)
     remember();  // Once the link is up, the report describes what the new primary has sent.
 }

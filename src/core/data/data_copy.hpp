@@ -66,7 +66,8 @@ class DataCopy {
   ShardId first_shard_;           // A file of unknown origin is taken for this shard's.
   std::optional<ShardId> owner_;  // The shard whose data it is, as far as that is known.
   DataVersion loaded_, live_, previous_;
-  DataVersion before_sync_;  // what the server has if the sync that may be running has not removed it
+  DataVersion before_sync_;   // what the server has if the sync that may be running has not removed it
+  std::uint64_t offset_ = 0;  // of the last report
   bool has_keys_ = false, of_ancestor_ = false;
   Instant informed_until_ = Instant::long_ago();
   std::optional<Instant> primary_named_at_;

@@ -20,6 +20,7 @@ namespace {
 constexpr Duration turn = seconds(2);  // for each server that goes before this one
 constexpr Duration patience =
     seconds(3);  // a majority has agreed: for the others, to spread over all of them
+constexpr Duration time_for_invitation = seconds(6);
 constexpr Duration job_limit = seconds(10);
 constexpr std::size_t ranges_named_max = 8;
 
@@ -129,7 +130,9 @@ void step_dealing(Machine& m) {
   if (!m.log.formation()) {
     const auto before =
         std::ranges::count_if(servers, [&](const auto& server) { return server.shard < own; });
-    if (m.now >= *f.enough_since + turn * before) write_word(m, Granted{own, 0});
+    // A single seed does not say how many servers the set has, and the others may be serving it already.
+    const Duration delay = m.table.slotless && m.settings.seeds == 1 ? time_for_invitation : Duration{};
+    if (m.now >= *f.enough_since + delay + turn * before) write_word(m, Granted{own, 0});
     return;
   }
   if (!asks(m)) return ask_whether_withdrawn(m);

@@ -188,14 +188,40 @@ class CutoverRun {
     cluster_.run_for(seconds(5));
   }
 
+  // The reply may name a replica that has to replace its follower first.
+  std::string force_takeover() {
+    auto reply = ask({"TAKEOVER", "FORCE"});
+    for (std::size_t round = 0;
+         round < cluster_.size() && reply.find("has a newer copy") != std::string::npos; ++round) {
+      for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+        if (reply.find(" " + cluster_.node(index).config().bus.ip_text() + ":") != std::string::npos)
+          cluster_.call(index, {"FAILOVER", "TAKEOVER"});
+      }
+      cluster_.run_for(time_to_settle);
+      reply = ask({"TAKEOVER", "FORCE"});
+    }
+    tell("TAKEOVER FORCE: " + reply);
+    return reply;
+  }
+
   void take_over_by_force() {
     tell("starts the native replicas");
     for (auto& server : source_.servers()) source_.start(server);
     cluster_.run_for(seconds(3));
     const NodeIndex outcast = any_member();
     if (rng_.chance(500'000)) {  // A spare takes the place of this server, whose copy grows old.
-      cluster_.isolate(outcast);
-      cut_from_source(outcast);
+      const bool takes_its_shard = rng_.chance(700'000);
+      for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+        if (index != outcast && (!takes_its_shard || cluster_.node(index).membership().own_shard !=
+                                                         cluster_.node(outcast).membership().own_shard))
+          continue;
+        cluster_.isolate(index);
+        cut_from_source(index);
+      }
+      run_up_to(10'000);
+      for (const auto& server : source_.servers()) {
+        if (server.is_primary()) cluster_.add_node(server.engine->image());
+      }
       run_up_to(25'000);
     }
     move_a_slot();
@@ -210,8 +236,7 @@ class CutoverRun {
     cluster_.run_for(time_to_settle);
     const auto newest = clients_.newest_at_followers();
     clients_.allow_two_writers(true);
-    const auto reply = ask({"TAKEOVER", "FORCE"});
-    tell("TAKEOVER FORCE: " + reply);
+    const auto reply = force_takeover();
     if (!reply.starts_with("+OK, but writes") &&
         reply.find("no server that can take over has a copy") == std::string::npos)
       cluster_.oracle().violations.add("liveness", "all", cluster_.now(),
@@ -248,7 +273,7 @@ class CutoverRun {
     cluster_.run_for(time_to_settle);
     for (auto& server : source_.servers()) source_.stop(server);
     run_up_to(3'000);
-    tell("TAKEOVER FORCE: " + ask({"TAKEOVER", "FORCE"}));
+    force_takeover();
     if (!expect("the forced takeover completes", [&] { return serves_everything(); })) return;
     ++cluster_.oracle().coverage.cutovers;
     clients_.expect(written_once);

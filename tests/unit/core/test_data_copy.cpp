@@ -111,6 +111,22 @@ TEST_CASE("a former primary keeps its version until a full sync replaces its cop
   }
 }
 
+TEST_CASE("a replica that loses its keys without any write has no copy") {
+  StartedServer server;
+  server.copy.on_shard(server.here);
+  server.copy.on_in_sync();
+  server.report.is_replica = true;
+  server.report.keys = 10;
+  server.report.offset = 100;
+  CHECK(server.grade() == CopyGrade::replicated);
+  server.report.keys = 0;
+  SECTION("a sync has failed between two reports") { CHECK(server.grade() == CopyGrade::none); }
+  SECTION("its primary has deleted them") {
+    server.report.offset = 200;
+    CHECK(server.grade() == CopyGrade::replicated);
+  }
+}
+
 TEST_CASE("the version of a file is remembered although no report saw the sync that replaced it") {
   StartedServer server;
   server.report.keys = 10;

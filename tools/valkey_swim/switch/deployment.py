@@ -84,6 +84,7 @@ class Server:
 
     # Only a server with the module has these.
     follow_setting: list[str] = dataclasses.field(default_factory=list)  # swim.follow
+    native_bus: dict[str, str] = dataclasses.field(default_factory=dict)  # the settings for its native bus port
     confirms_writes: bool = False  # swim.min-sync-replicas
     sentinel_port: str = "0"
     sentinel_name: str = ""

@@ -25,7 +25,7 @@ OWN_COMMANDS = (("replicaof", "slaveof"), ("unlink", "del"), ("dump",), ("restor
 NEEDED_WITH = {"evalsha": "script", "fcall": "function"}
 # Redis 6.2 has no other names for these.
 SETTINGS = ("appendonly", "bind", "save", "masterauth", "masteruser", "min-replicas-to-write", "port", "protected-mode",
-            "replica-announce-ip", "replica-priority", "tls-port", "tls-replication")
+            "replica-announce-ip", "replica-priority", "tls-port", "tls-replication", "unixsocket")
 
 
 def optional(connection: Connection, *words: str) -> Any:
@@ -60,7 +60,7 @@ def verdict_by_rules(connection: Connection, user: str, command: tuple[str, ...]
 def denied_commands(connection: Connection, user: str) -> dict[str, str]:
     verdicts = {" ".join(command[:2]): optional(connection, "ACL", "DRYRUN", user, *command)
                 or verdict_by_rules(connection, user, command) for command in TAKEOVER_COMMANDS}
-    return {command: verdict for command, verdict in verdicts.items() if verdict not in ("OK", None)}
+    return {command: verdict for command, verdict in verdicts.items() if verdict and verdict != "OK"}
 
 
 def native_facts(connection: Connection, info: dict[str, str], needs_password: bool) -> NativeFacts:

@@ -2,7 +2,21 @@
 from __future__ import annotations
 
 from ..errors import Failure
-from .deployment import Deployment, Kind
+from .deployment import Deployment, Kind, NodeLine, Server
+
+BUS_DISTANCE = 10_000
+
+
+def native_endpoint(node: NodeLine, source: Server) -> str:
+    """With tls-cluster, a native server derives its bus port from its TLS port. The module uses its plain port for that."""
+    if source.native_bus.get("tls-cluster") != "yes":
+        return node.endpoint
+    if source.address.rpartition(":")[2] != source.native_bus["tls-port"]:
+        raise Failure("the servers have tls-cluster yes: run this tool with --tls at their TLS ports")
+    if source.native_bus["cluster-port"] != "0":
+        return node.endpoint
+    _, comma, names = node.endpoint.partition(",")
+    return f"{node.address}@{int(node.address.rpartition(':')[2]) + BUS_DISTANCE}{comma}{names}"
 
 
 def nodes_conf(address: str, deployment: Deployment) -> str:
@@ -24,6 +38,6 @@ def nodes_conf(address: str, deployment: Deployment) -> str:
                 primary_id = ids[sources[0].address]
         shard_primary = node.id if primary_id == "-" else primary_id
         separator = "," if "," in node.endpoint else ",,"  # The host name has its place even if it is empty.
-        endpoint = f"{node.endpoint}{separator}shard-id={shard_ids.get(shard_primary, shard_primary)}"
+        endpoint = f"{native_endpoint(node, sources[0])}{separator}shard-id={shard_ids.get(shard_primary, shard_primary)}"
         lines.append(" ".join([node.id, endpoint, ",".join(flags), primary_id, *node.link, *node.slots]))
     return "\n".join([*lines, "vars currentEpoch 0 lastVoteEpoch 0"])

@@ -48,6 +48,9 @@ def server_notes(server: Server, facts: NativeFacts) -> Iterator[str]:
     elif facts.settings.get("save") == "":
         yield ("no dump is saved, so each restart copies all data from the primary. A new primary that crashes before it has a "
                "replica loses all data. CONFIG SET save '3600 1' avoids both")
+    if server.is_primary and facts.settings.get("unixsocket"):
+        yield ("the takeover cannot close a unix socket. Until this server is restarted, clients there wait with their writes "
+               "and may read outdated values, so move them to its port first")
     if facts.modules:
         yield f"keep the loadmodule lines for {', '.join(facts.modules)}: a follower without them cannot apply their writes"
     if not server.is_primary and facts.settings.get("replica-priority") == "0":

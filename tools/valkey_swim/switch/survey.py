@@ -106,6 +106,7 @@ def visit(sentinel: Sentinel, access: Access) -> Sentinel:
 
 def examine_with_module(server: Server, connection: Connection, cluster_command: str) -> Kind:
     server.follow_setting = connection.setting("swim.follow").replace(",", " ").split()
+    server.native_bus = {name: connection.setting(name) for name in ("tls-cluster", "tls-port", "cluster-port")}
     server.confirms_writes = connection.setting("swim.min-sync-replicas") not in ("", "0")
     server.sentinel_port, server.sentinel_name = (connection.setting(f"swim.sentinel-{name}") for name in ("port", "name"))
     if connection.setting("swim.arbiter") == "yes":

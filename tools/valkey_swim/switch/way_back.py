@@ -50,6 +50,11 @@ def stray_primaries(deployment: Deployment) -> list[Server]:
             and not any(server.can_succeed(primary) for primary in serving)]
 
 
+def has_other_slots(server: Server, slot_map: dict[str, list[str]]) -> bool:
+    """A node that has no slots in the server's table has already been replaced by its successor."""
+    return any(node.slots and node.slots != slot_map.get(node.id, node.slots) for node in server.nodes)
+
+
 def step_before_handing_back(deployment: Deployment, program: str) -> str | None:
     """Returns None if native replicas are ready to take over from every primary."""
     if strays := stray_primaries(deployment):
@@ -69,7 +74,14 @@ def step_before_handing_back(deployment: Deployment, program: str) -> str | None
     if idle := [server for server in deployment.of_kind(Kind.MEMBER, Kind.ARBITER) if server not in serving]:
         return f"shut down the arbiters one by one, and start a Sentinel on each sentinel port: {list_addresses(idle)}"
     if alone := [primary for primary in serving if not deployment.successors_of(primary)]:
-        return f"wait until a native replica has a link to each of: {list_addresses(alone)}"
+        silent = list_addresses(deployment.of_kind(Kind.SILENT))
+        return (f"wait until a native replica has a link to each of: {list_addresses(alone)}"
+                + (f"\nThese do not answer: {silent}. If they are the old primaries of a migration, first restart them with "
+                   "the module." if silent else ""))
+    slot_map = {node.id: node.slots for primary in serving for node in primary.nodes if "myself" in node.flags}
+    if outdated := [server for server in deployment.of_kind(Kind.NATIVE_REPLICA) if has_other_slots(server, slot_map)]:
+        return (f"start these with the module again: {list_addresses(outdated)}\n"
+                "Slots have moved since their nodes.conf was written, or are still moving. Let that end before you go on.")
     return None
 
 
