@@ -117,6 +117,8 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   DataVersion loaded;
   std::optional<ShardId> loaded_of;
   bool loaded_append_only = false;
+  std::optional<std::uint64_t>
+      loaded_age_ms;                   // how long before it was loaded the append-only file was last written
   std::uint32_t replicas = 0;          // primary: connected replicas that have its data and get what is new
   std::uint32_t syncing_replicas = 0;  // primary: connected replicas that are still receiving a full sync
   std::string link;                    // replica, while it is up: this node's end of it, "ip:port"

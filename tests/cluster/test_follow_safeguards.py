@@ -94,6 +94,26 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_from_the_dump_of_its
     equal(follower.call("DBSIZE"), 100, "the keys of the follower")
 
 
+@pytest.mark.parametrize("source_restarts", [False, True], ids=["drained", "restarted"])
+def test_a_follower_with_an_append_only_file_tells_a_drained_source_from_a_restarted_one(source_restarts):
+    source, follower = plain_servers(2, {"appendonly": "yes", "save": '""'})
+    source.runs_longer_than(3, "it is older than the last write")
+    fill(source, "job")
+    wait_until(lambda: follower.call("DBSIZE") == 100, "the replica has all keys")
+    end(follower)
+    source.call("FLUSHALL")
+    if source_restarts:
+        end(source)
+        source.start()
+    follower.native = False
+    follower.start()
+    if source_restarts:
+        wait_for_log(follower, "of its append-only file")
+    else:
+        wait_ready([follower])
+    equal(follower.call("DBSIZE"), 100 if source_restarts else 0, "the keys of the follower")
+
+
 def test_a_follower_keeps_its_keys_when_the_source_is_upgraded_to_a_redis_that_it_cannot_read():
     source, follower = plain_servers(2, {"appendonly": "yes"}, "redis-7.2")
     fill(source, "old")

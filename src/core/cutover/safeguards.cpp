@@ -15,12 +15,20 @@ void warn_once(Machine& m, const std::string& text) {
 
 bool has_served(const Machine& m) { return source_record(m) != nullptr && source_record(m)->has_served; }
 
+// An append-only file has no replication history to compare. But a source that was running at its last write has not restarted.
+bool was_running_at_last_write(const Machine& m, const source::Shard& shard) {
+  const auto& age_ms = m.engine.report.loaded_age_ms;
+  if (!age_ms || !m.copy.is_as_loaded()) return false;
+  const auto since_start_ms = static_cast<std::uint64_t>((topology(m)->read_at - m.started).ms());
+  return shard.uptime_s > (*age_ms + since_start_ms) / 1'000 + 1;  // The server rounds its uptime up or down.
+}
+
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones.
 // Or this shard has taken writes of its own.
 bool would_lose_data(const Machine& m, const source::Shard& shard) {
   const auto& own = m.engine.report;
   return shard.answers && own.keys > 0 && !shard.includes(own.history, own.offset) &&
-         (shard.keys * 2 < own.keys ||
+         ((shard.keys * 2 < own.keys && !was_running_at_last_write(m, shard)) ||
           (shard.continues(refused_history(m)) && VSWIM_RULE(cutover_refusal_lasts)) || has_served(m));
 }
 
@@ -95,7 +103,6 @@ std::string why_source_is_refused(const Machine& m) {
            " has been a primary, and may have writes that are missing there. Save them, and then run "
            "SWIM.FOLLOW DEMOTE, or SWIM.FOLLOW RESYNC at the follower";
   const auto theirs = std::to_string(shard->keys), own = std::to_string(m.engine.report.keys);
-  // An append-only file has no replication history that could be compared.
   if (m.engine.report.loaded_append_only && m.copy.is_as_loaded())
     return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +
            " of its append-only file. If that primary has the current data, run SWIM.FOLLOW RESYNC at the "

@@ -104,6 +104,7 @@ void add_primary_info(Shard& shard, std::string_view info) {
   shard.former_history = info_value(info, "master_replid2");
   shard.offset = info_number(info, "master_repl_offset");
   shard.former_end = info_number(info, "second_repl_offset");
+  shard.uptime_s = info_number(info, "uptime_in_seconds");
   shard.keys = key_count(info);
   shard.unsupported_redis = unsupported_redis_version(info);
   shard.replicas.clear();

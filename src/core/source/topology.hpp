@@ -21,7 +21,7 @@ struct Shard {
   // The following comes from the primary itself, and is empty unless it has answered.
   bool answers = false;
   std::string history, former_history;
-  std::uint64_t offset = 0, keys = 0;
+  std::uint64_t offset = 0, keys = 0, uptime_s = 0;
   std::uint64_t former_end = 0;         // the first offset of the former history that it does not have
   std::vector<ServerAddress> replicas;  // that are connected, with or without the module
   std::string unsupported_redis;        // its version, if Valkey does not know all of its commands and dumps

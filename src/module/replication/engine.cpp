@@ -235,6 +235,10 @@ void Engine::mark_aof() {
 
 // A release that makes no marks may have gone on with the file, in another shard.
 void Engine::judge_loaded_aof() {
+  if (const auto part = aof_marks.last_part()) {
+    const auto age_ms = unix_time_ms() - modified_ms(part->string());
+    if (age_ms >= 0) loaded_age_ms_ = static_cast<std::uint64_t>(age_ms);
+  }
   aof_marks.note_load();
   const auto found = aof_marks.find();
   loaded_of_ = histories_.newest();
@@ -349,6 +353,7 @@ core::EngineReport Engine::report(Instant now) {
   report.loaded_functions = loaded_functions_;
   report.loaded_of = loaded_of_;
   report.loaded_append_only = loaded_append_only_;
+  report.loaded_age_ms = loaded_age_ms_;
   report.replicas = info.replicas_online;
   report.syncing_replicas = info.replicas - info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();

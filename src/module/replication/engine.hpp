@@ -107,6 +107,7 @@ class Engine {
   core::DataVersion loaded_version_;
   bool loaded_functions_ = false, loaded_append_only_ = false;
   std::optional<ShardId> loaded_of_;
+  std::optional<std::uint64_t> loaded_age_ms_;
   // The modification time of a dump of unknown version, for as long as the data descends from it.
   std::int64_t unknown_dump_ms_ = 0;
   Refusals refusals_{api_, ctx_};
