@@ -185,8 +185,8 @@ struct Provider::State {
   bool members_dirty = false;
   bool gossip_dirty = false;
   Instant members_saved{};
-  bool file_names_others = false;       // of the cluster: a restart finds them
-  std::vector<NodeId> own_shard_saved;  // its members, as the file has them
+  bool file_names_others = false;             // of the cluster: a restart finds them
+  std::map<NodeId, Address> own_shard_saved;  // its members, as the file has them
   Instant gossip_saved{};
   ShardId gossip_saved_in;  // this node's shard at that time
 
@@ -259,6 +259,7 @@ struct Provider::State {
   void rewrite_file();
   void compact_if_large();
   void save_hints(Instant now, bool at_once);
+  std::map<NodeId, Address> addresses_in_own_shard() const;
   void save_members(Instant now, bool at_once);
   void on_durable(Instant now, std::uint64_t sequence);
 

@@ -58,7 +58,7 @@ void Provider::State::rewrite_file() {
   std::string bytes = wire::file_preamble();
   bytes += wire::encode_record(record);
   if (swim) bytes += wire::encode_record(wire::KnownMembersRecord{swim->snapshot()});
-  if (swim) own_shard_saved = swim->in_shard(record.membership.shard);
+  if (swim) own_shard_saved = addresses_in_own_shard();
   if (global) bytes += wire::encode_record(wire::GossipHintRecord{global->snapshot()});
   for (const auto& [shard, seat] : seats) bytes += seat_bytes(shard, seat.seat().uuid, seat.whole_state());
   file_bytes = file_base_bytes = bytes.size();
@@ -69,10 +69,19 @@ void Provider::State::compact_if_large() {
   if (file_bytes > file_slack_bytes && file_bytes > file_base_bytes * 2) rewrite_file();
 }
 
+// A new address is saved at once. If this server moved too before that, neither of the two could find the other.
+std::map<NodeId, Address> Provider::State::addresses_in_own_shard() const {
+  std::map<NodeId, Address> addresses;
+  for (const auto& node : swim->in_shard(record.membership.shard)) {
+    if (const auto member = swim->find(node)) addresses[node] = member->record.address;
+  }
+  return addresses;
+}
+
 // A member of the own shard is on the disk before any entry that Core writes about it, and so is somebody to ask at the next start.
 void Provider::State::save_members(Instant now, bool at_once) {
   if (!members_dirty) return;
-  auto own_shard = swim->in_shard(record.membership.shard);
+  auto own_shard = addresses_in_own_shard();
   const bool urgent = own_shard != own_shard_saved || (swim->size() > 1 && !file_names_others);
   if (!at_once && !urgent && now < members_saved + hint_rest(members_interval, swim->size())) return;
   members_dirty = false;

@@ -61,6 +61,12 @@ PINNED = {
         replace any 3
         replace any 0
         wait 12""",
+    "both_servers_get_new_addresses": """
+        shards=0 replicas=1 files=dumps seeds=last
+        readdress replica 0
+        wait 1
+        readdress replica 0
+        readdress primary 0""",
     "failed_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes announce=cluster-ip
         fail_disk_if_ok primary 0

@@ -112,6 +112,7 @@ def test_a_shard_dies():
 
 def names_exist(text):
     shown = set(re.findall(r"^# TYPE (\w+)", text, re.M))
+    shown.add("valkey_swim_follow_lag_seconds")  # Only a follower has it, as test_standby.py checks.
     told = subprocess.run([TOOL, "--help"], capture_output=True, text=True, timeout=30).stdout
     equal(set(re.findall(r"^  (valkey_swim_\w+)", told, re.M)), shown, "metrics in --help")
     for path in [*(ROOT / "contrib").rglob("*.yml"), *(ROOT / "contrib").rglob("*.json")]:

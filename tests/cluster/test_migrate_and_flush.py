@@ -151,8 +151,8 @@ def test_an_abandoned_copy_is_dropped_by_the_successor():
         for _ in range(TRIES):
             name = migrate(source, target, (slot, slot))
             wait_until(lambda: keys_in(target, slot) > count // 2, "a part of the copy is there", 60)
-            target.call("CONFIG", "SET", "maxmemory", 1)
             had = keys_in(target, slot)
+            target.call("CONFIG", "SET", "maxmemory", 1)
             wait_until(lambda h=had: keys_in(target, slot) < h, "the target drops the copy", every_s=0.001)
             target.stop()
             left = settled(lambda: keys_in(heir, slot))

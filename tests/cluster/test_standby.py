@@ -379,7 +379,7 @@ def test_users_are_changed_and_deleted_with_those_of_the_source():
 
 def test_the_lag_grows_while_the_source_is_silent():
     source = source_cluster(1)
-    standby = standby_of(source, 2)
+    standby = follower_and_replica(source)
     wait_until(lambda: "ms old" in standby[0].call("SWIM.STATUS")[0], "the status has the lag")
     with Metrics(name_of(standby[0])) as metrics:
         equal(set(metrics.read()["up"]), set(map(name_of, standby)), "the servers that the exporter finds")

@@ -71,7 +71,8 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
   if (const auto newer = replica_with_newer_copy(phase.reports))
     return Outcome{"ERR nothing has changed: " + in.name_of(*newer) +
                        " has a newer copy than the follower of its shard. Run CLUSTER FAILOVER TAKEOVER "
-                       "there, and repeat this command",
+                       "there. If that is refused, stop that server, and restart the follower with its dump, "
+                       "or go on with the older copy. Then repeat this command",
                    {}};
   const Stage goal =
       force_ ? Stage::complete

@@ -115,7 +115,9 @@ class CutoverRun {
   // ---- the operator ----
 
   std::string ask(std::vector<std::string> words) {
-    const NodeIndex index = any_member();
+    NodeIndex index = any_member();
+    for (std::size_t tried = 0; tried < cluster_.size() && !cluster_.node(index).alive(); ++tried)
+      index = static_cast<NodeIndex>((index + 1) % cluster_.size());
     words.insert(words.begin(), "FOLLOW");
     return cluster_.call(index, std::move(words)).value_or("no reply");
   }
@@ -194,8 +196,9 @@ class CutoverRun {
     for (std::size_t round = 0;
          round < cluster_.size() && reply.find("has a newer copy") != std::string::npos; ++round) {
       for (NodeIndex index = 0; index < cluster_.size(); ++index) {
-        if (reply.find(" " + cluster_.node(index).config().bus.ip_text() + ":") != std::string::npos)
-          cluster_.call(index, {"FAILOVER", "TAKEOVER"});
+        if (reply.find(" " + cluster_.node(index).config().bus.ip_text() + ":") != std::string::npos &&
+            cluster_.call(index, {"FAILOVER", "TAKEOVER"}) != "+OK")
+          cluster_.crash(index);
       }
       cluster_.run_for(time_to_settle);
       reply = ask({"TAKEOVER", "FORCE"});
