@@ -81,6 +81,7 @@ struct UpdateGossip {
   Ticket ticket;
   Scope scope = Scope::global;
   Batch batch;
+  bool saves_at_once = false;  // Gossip is otherwise saved every few seconds.
 };
 struct UpdateShardLog {
   Ticket ticket;

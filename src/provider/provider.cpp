@@ -154,6 +154,7 @@ void Provider::State::submit(Instant now, const contract::Operation& operation) 
                    const bool is_news = written == gossip::WriteOutcome::ok && &space == &*global;
                    if (is_news && swim->size() <= round_reaches) tell_everybody();
                    pump(now);  // own writes are notified before their completion
+                   if (update.saves_at_once) save_hints(now, true);
                    complete(update.ticket,
                             written == gossip::WriteOutcome::ok      ? contract::Outcome::ok
                             : written == gossip::WriteOutcome::stale ? contract::Outcome::stale

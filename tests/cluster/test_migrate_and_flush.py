@@ -140,6 +140,11 @@ def test_flushall_of_the_source_ends_the_migration():
         equal((keys_in(source, slot), keys_in(target, slot)), (1, 0), "keys at the source and at the target")
 
 
+def stored_keys(server):
+    """COUNTKEYSINSLOT leaves out the keys that are about to be deleted."""
+    return int(server.fields("INFO", "keyspace").get("db0", "keys=0").split(",")[0].removeprefix("keys="))
+
+
 def test_an_abandoned_copy_is_dropped_by_the_successor():
     """The target runs out of memory, gives up, and dies while it drops what it has of the copy."""
     count = 40_000
@@ -150,23 +155,23 @@ def test_an_abandoned_copy_is_dropped_by_the_successor():
         fill(source, slot, count)
         for _ in range(TRIES):
             name = migrate(source, target, (slot, slot))
-            wait_until(lambda: keys_in(target, slot) > count // 2, "a part of the copy is there", 60)
-            had = keys_in(target, slot)
+            wait_until(lambda: stored_keys(target) > count // 2, "a part of the copy is there", 60)
+            had = stored_keys(target)
             target.call("CONFIG", "SET", "maxmemory", 1)
-            wait_until(lambda h=had: keys_in(target, slot) < h, "the target drops the copy", every_s=0.001)
+            wait_until(lambda h=had: stored_keys(target) < h, "the target drops the copy", every_s=0.001)
             target.stop()
-            left = settled(lambda: keys_in(heir, slot))
+            left = settled(lambda: stored_keys(heir))
             if left > 0:
                 break
             target.cont()
             wait_ended(source, name, "failed")
-            wait_until(lambda: keys_in(target, slot) == 0, "nothing is left of the copy", 30)
+            wait_until(lambda: stored_keys(target) == 0, "nothing is left of the copy", 30)
             target.call("CONFIG", "SET", "maxmemory", 0)
         check(left > 0, "the target was never stopped in the middle of dropping")
         say(f"the primary is killed when {left} keys of the copy are left")
         target.signal(signal.SIGKILL)
         wait_until(lambda: heir.role() == "master", "the replica takes over", 30)
-        wait_until(lambda: keys_in(heir, slot) == 0, "it drops what it has no slot for", 60)
+        wait_until(lambda: stored_keys(heir) == 0, "it drops what it has no slot for", 60)
         equal(keys_in(source, slot), count, "the source has all of its keys")
 
 

@@ -32,7 +32,8 @@ void found_shard(Machine& m, const Founding& founding) {
   contract::Batch batch{{founding_key(own), founding_text(founding), std::nullopt}};
   const auto key = heir_key(founding.of);
   if (founding.by_user) batch.push_back({key, own.hex(), m.view.global().revision(key)});
-  write_gossip(m, contract::Scope::global, std::move(batch));
+  // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
+  order(m, contract::UpdateGossip{{}, contract::Scope::global, std::move(batch), true}, {});
   delay_bootstrap(m, m.settings.lease_ttl);
   SlotJob job;
   job.add = m.taken_slots;

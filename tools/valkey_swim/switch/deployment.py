@@ -75,6 +75,7 @@ class Server:
     kind: Kind = Kind.SILENT
     problem: str = ""  # It says why the server could not be examined.
     run_id: str = ""
+    aliases: set[str] = dataclasses.field(default_factory=set)  # It was also found at these addresses.
     standalone: bool = False  # Its clients do not use the cluster protocol.
     replication: dict[str, str] = dataclasses.field(default_factory=dict)  # INFO replication
     nodes: list[NodeLine] = dataclasses.field(default_factory=list)

@@ -64,7 +64,7 @@ def without_aliases(servers: list[Server]) -> list[Server]:
     """A server may be found under a name and under an address. The one in CLUSTER NODES is kept, or else the first."""
     by_identity: dict[str, Server] = {}
     for server in sorted(servers, key=lambda one: one.address not in [node.address for node in one.nodes]):
-        by_identity.setdefault(server.run_id or server.address, server)
+        by_identity.setdefault(server.run_id or server.address, server).aliases.add(server.address)
     return list(by_identity.values())
 
 

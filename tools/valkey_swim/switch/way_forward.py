@@ -45,7 +45,7 @@ def bring_source_back(deployment: Deployment) -> Advice | None:
     if not followers or deployment.of_kind(Kind.MEMBER):
         return None
     sources = {shard["primary"] for server in followers for shard in server.follow_report["shards"]}
-    gone = [server for server in deployment.of_kind(Kind.FOLLOWER, Kind.SILENT) if server.address in sources]
+    gone = [server for server in deployment.of_kind(Kind.FOLLOWER, Kind.SILENT) if server.aliases & sources]
     if not gone and (sources or deployment.of_kind(Kind.NATIVE_PRIMARY)):
         return None
     return next_step(
