@@ -70,6 +70,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   static constexpr std::size_t unknown_seeds = SIZE_MAX;
   std::uint16_t sentinel_port = 0, announce_sentinel_port = 0;  // only told to the others
   std::vector<std::string> warnings;                            // about the configuration, for SWIM.STATUS
+  std::string migration_obstacle;  // If it is not empty, it says why no migration may begin here.
   std::string server_version;
   Duration wall_offset{};  // wall time minus the machines' time; only printed (CLUSTER NODES)
 };

@@ -11,6 +11,7 @@
 #include "module/carry_out.hpp"
 #include "module/config/configs.hpp"
 #include "module/host.hpp"
+#include "module/server_api/other_modules.hpp"
 #include "module/server_api/requirements.hpp"
 
 namespace vswim::module {
@@ -27,7 +28,6 @@ Loaded* loaded = nullptr;  // set once by OnLoad, lives until the process ends
 
 Host& host() { return *loaded->host; }
 
-constexpr const char* module_name = "swim";
 constexpr int module_version = 1;
 
 // ---- commands ----

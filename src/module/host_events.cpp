@@ -10,6 +10,7 @@
 #include "module/host.hpp"
 #include "module/replication/own_server.hpp"
 #include "module/server_api/command_catalogue.hpp"
+#include "module/server_api/other_modules.hpp"
 #include "module/server_api/requirements.hpp"
 
 namespace vswim::module {
@@ -122,6 +123,8 @@ void Host::role_changed() {
 
 void Host::modules_changed() {
   renew_commands(api_, ctx_, commands_);
+  settings_.set_unsafe_modules(modules_unsafe_to_migrate(api_, ctx_, commands_));
+  settings_wanted_ = true;
   if (!api_.IsModuleNameBusy("search") || std::exchange(warned_of_search_, true)) return;
   log_.warning(
       "the module 'search' asks the server for the cluster, which knows of none: it answers about this "

@@ -14,7 +14,7 @@ KEY = tag_of(0)
 @pytest.fixture
 def cluster():
     """Three primaries, of which the last lacks the other module."""
-    with Cluster(3) as servers:
+    with Cluster(3, config={"swim.migratable-modules": "typed"}) as servers:
         for server in servers[:2]:
             server.modules = [f"{MODULE.parent}/other_module.so typed"]
         servers.start().create(replicas=0)

@@ -121,6 +121,23 @@ def test_loaded_behind_it():
         equal(cluster[0].log().count("the module 'search' asks the server for the cluster"), 1, "the warning for such a module")
 
 
+@pytest.mark.module_only("a native cluster cannot be told to allow it")
+@pytest.mark.parametrize("loaded", ["before", "after", "at run time"])
+def test_slots_are_migrated_beside_an_unknown_module_only_if_it_is_listed(loaded):
+    config = {"enable-module-command": "yes", "swim.rebalance": "yes"} | ({"loadmodule": OTHER} if loaded == "after" else {})
+    with Cluster(2, config=config) as cluster:
+        source, target = cluster
+        source.modules = [OTHER] if loaded == "before" else []
+        cluster.start().create_small(cluster[:], [])
+        if loaded == "at run time":
+            source.call("MODULE", "LOAD", OTHER)
+        wait_until(lambda: "swim.rebalance moves no slots" in str(source.call("SWIM.STATUS")), "the status warns")
+        migrate = ("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", target.id())
+        check("the module 'doc'" in str(source.ask(*migrate)), "the refusal names the module")
+        source.call("CONFIG", "SET", "swim.migratable-modules", "json, DOC")
+        equal(source.ask(*migrate), "OK", "MIGRATESLOTS")
+
+
 def test_loaded_before_it_and_at_run_time():
     with Cluster(2, config={"enable-module-command": "yes"}) as cluster:
         cluster[0].modules = [OTHER]
@@ -140,7 +157,7 @@ def test_loaded_before_it_and_at_run_time():
 def test_others_may_have_clients_wait():
     """What this module runs for a client is answered when the other one lets it."""
     late = VERSION >= "9"  # before, a module cannot delay a write's answer
-    with Cluster(3, config={"loadmodule": f"{OTHER} {'late' if late else 'doc'}"}) as cluster:
+    with Cluster(3, config={"loadmodule": f"{OTHER} {'late' if late else 'doc'}", "swim.migratable-modules": "late,doc"}) as cluster:
         cluster.start()
         first, second, replica = cluster
         cluster.create_small([first, second], [(replica, first)])

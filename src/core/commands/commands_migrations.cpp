@@ -90,6 +90,7 @@ void migrate_slots(Machine& m, const Invocation& call) {
   const auto refuse = [&](std::string text) { m.reply(call.ticket, Reply::error(std::move(text))); };
   if (m.is_replica_role()) return refuse("ERR Slot migration can only be used on primary nodes.");
   if (!m.primary_here) return refuse("CLUSTERDOWN The cluster is down");
+  if (!m.settings.migration_obstacle.empty()) return refuse("ERR " + m.settings.migration_obstacle);
   for (Slot slot = 0; slot < slot_count; ++slot) {
     const auto way = open_way(m, slot);
     if (way == OpenWay::out) return refuse("ERR Slots are being manually migrated");

@@ -78,6 +78,7 @@ bool slots_are_on_their_way(const Machine& m) {
 }
 
 bool give(Machine& m, const std::vector<SlotMove>& moves, const std::string& why) {
+  if (!m.settings.migration_obstacle.empty()) return false;
   std::vector<SlotGift> gifts;
   for (const auto& move : moves) {
     if (move.from != m.view.own_shard()) continue;

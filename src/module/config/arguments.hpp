@@ -17,7 +17,7 @@ namespace vswim::module {
 struct OwnSettings {
   OwnSettings();  // the defaults of the table below
 
-  std::string seeds, follow, bind, secret_file, cluster_name;
+  std::string seeds, follow, bind, secret_file, cluster_name, migratable_modules;
   Secrets secrets;  // of swim.secret, or of the secret file
   std::int64_t lease_ttl_ms = 0, tolerated_losses = 0, core_stall_limit_ms = 0;
   std::int64_t migration_bytes_per_second = 0, shards = 0, replicas = 0;
@@ -110,6 +110,10 @@ inline constexpr Setting own_settings[] = {
     {"migration-bytes-per-second",
      NumberSetting{&OwnSettings::migration_bytes_per_second, 0, 0, 1'000'000'000'000, true},
      Changed::by_config_set, "limit for MIGRATESLOTS from this node, e.g. `10mb`; 0: none"},
+    {"migratable-modules", TextSetting{&OwnSettings::migratable_modules, nullptr, "bf,json,ReJSON,search"},
+     Changed::by_config_set,
+     "other modules [beside which slots may be migrated](applications.md#other-modules), separated by "
+     "commas"},
     {"min-sync-replicas", NumberSetting{&OwnSettings::min_sync_replicas, 0, 0, 10}, Changed::by_config_set,
      "replies wait until so many replicas [have the data](applications.md#replies-that-survive-a-failover)"},
     {"sync-shortage-refuses", YesNoSetting{&OwnSettings::sync_shortage_refuses, true}, Changed::by_config_set,

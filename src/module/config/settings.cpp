@@ -149,6 +149,9 @@ core::Settings Settings::for_core() const {
       static_cast<std::uint64_t>(std::max(by_server, own.sync_shortage_refuses ? own.min_sync_replicas : 0));
   settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
   settings.warnings = warnings_;
+  settings.migration_obstacle = migration_obstacle();
+  if (own.rebalance && own.slots && !settings.migration_obstacle.empty())
+    settings.warnings.push_back("swim.rebalance moves no slots: " + settings.migration_obstacle);
   if (replication_login_fails_)
     settings.warnings.emplace_back(
         "this server would refuse its own primaryauth (masterauth), so it may be unable to log in as a "
@@ -213,6 +216,18 @@ void Settings::keep_state_in_reach(const std::string& former_directory) const {
   const std::string directory(server_.text("dir"));
   if (const auto error = runtime::StateFile::link(former_directory, directory, state_file()); !error.empty())
     log_.warning("dir is " + directory + " now, where the next start looks for this node's state: " + error);
+}
+
+std::string Settings::migration_obstacle() const {
+  const auto allowed = split_words(own.migratable_modules);
+  for (const auto& name : unsafe_modules_) {
+    if (std::ranges::any_of(allowed, [&](std::string_view one) { return equal_ignoring_case(one, name); }))
+      continue;
+    return "the module '" + name +
+           "' may write to keys that its commands do not name, and a migration would lose these writes. "
+           "If it does not, add it to swim.migratable-modules; otherwise use valkey-cli --cluster reshard";
+  }
+  return "";
 }
 
 std::string Settings::configuration_path() const {

@@ -42,6 +42,7 @@ class Settings {
   bool set_seed_lookup(const std::optional<runtime::SeedLookup>& lookup) {
     return std::exchange(seed_lookup_, lookup) != lookup;
   }
+  void set_unsafe_modules(std::vector<std::string> names) { unsafe_modules_ = std::move(names); }
   // Returns whether that changes what for_core() or for_node() gives. Other modules may change users unseen, so this asks the server.
   bool read_users();
   // The servers of a shard are configured alike, so a login that this one would refuse does not work at the others either.
@@ -54,6 +55,7 @@ class Settings {
   void clean_configuration_file() const;
 
  private:
+  std::string migration_obstacle() const;
   std::string configuration_path() const;
   void keep_backlog() const;
   void keep_state_in_reach(const std::string& former_directory) const;
@@ -63,7 +65,7 @@ class Settings {
   const Log& log_;
   ServerSettings server_;
   std::uint16_t bus_port_;
-  std::vector<std::string> warnings_;
+  std::vector<std::string> warnings_, unsafe_modules_;
   std::optional<runtime::SeedLookup> seed_lookup_;
   sentinel::Users sentinel_users_;
   bool replication_login_fails_ = false;

@@ -104,7 +104,8 @@ class SelfTest {
     for (std::size_t i = 0; !reply.failed() && i < names.size(); ++i) {
       CallReply* command = api_.CallReplyArrayElement(reply.get(), i);
       const bool known = command && api_.CallReplyType(command) == reply_type::array;
-      if (!known || api_.text(api_.CallReplyArrayElement(command, 0)) != names[i]) add(list, upper(names[i]));
+      if (!known || !equal_ignoring_case(api_.text(api_.CallReplyArrayElement(command, 0)), names[i]))
+        add(list, upper(names[i]));
     }
     for (String* word : words) api_.FreeString(nullptr, word);
     return list;

@@ -256,6 +256,6 @@ extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* c
                     CreateCommand(ctx, "doc.late", late, "readonly", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.wait", wait_on_key, "write blocking", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.new", new_value, "write", 1, 1, 1) == 0 &&
-                    CreateCommand(ctx, "doc.run", run_program, "", 0, 0, 0) == 0;
+                    CreateCommand(ctx, "DOC.RUN", run_program, "", 0, 0, 0) == 0;
   return made ? 0 : 1;
 }

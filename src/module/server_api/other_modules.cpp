@@ -1,0 +1,33 @@
+#include "module/server_api/other_modules.hpp"
+
+#include "module/config/arguments.hpp"
+
+namespace vswim::module {
+namespace {
+
+bool has_write_command(const Api& api, Ctx* ctx, const CommandTable& commands, const std::string& name) {
+  const Reply list(api, api.Call(ctx, "COMMAND", "cccc", "LIST", "FILTERBY", "MODULE", name.c_str()));
+  if (list.failed()) return true;
+  for (std::size_t i = 0; i < api.CallReplyLength(list.get()); ++i) {
+    const Command* command = commands.find(api.text(api.CallReplyArrayElement(list.get(), i)));
+    if (command == nullptr || command->write) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+std::vector<std::string> modules_unsafe_to_migrate(const Api& api, Ctx* ctx, const CommandTable& commands) {
+  constexpr std::string_view prefix = "module:name=";
+  const Reply info(api, api.Call(ctx, "INFO", "c", "module_list"));
+  std::vector<std::string> names;
+  for (const auto line : split_words(info.text(), "\r\n")) {
+    if (!line.starts_with(prefix) || line.find("handle-atomic-slot-migration") != std::string_view::npos)
+      continue;
+    std::string name(line.substr(prefix.size(), line.find(",ver=") - prefix.size()));
+    if (name != module_name && has_write_command(api, ctx, commands, name)) names.push_back(std::move(name));
+  }
+  return names;
+}
+
+}  // namespace vswim::module
