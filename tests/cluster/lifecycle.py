@@ -3,9 +3,9 @@
 
 A seed draws a script (lifecycle_script.py) and a server version. lifecycle_oracle.py says which losses of data are findings.
 Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, an outage after
-SWIM.STATUS has said that any server may fail, and a slot that stays unserved although every server is back with its disk. If a
-disk was lost, the commands that SWIM.STATUS prints have to end the outage. The timing of real servers never repeats, so a script
-may not fail every time.
+SWIM.STATUS has said that any server may fail, a status that stays OK beside an impaired replica, a failover that a permitted script
+has caused, and a slot that stays unserved although every server is back with its disk. If a disk was lost, the commands that
+SWIM.STATUS prints have to end the outage. The timing of real servers never repeats, so a script may not fail every time.
 """
 import argparse
 import contextlib
@@ -27,7 +27,7 @@ from lifecycle_addresses import addresses_of
 from lifecycle_copies import Copies
 from lifecycle_operator import Operator, attempt, happens, is_primary
 from lifecycle_oracle import judge_jobs
-from lifecycle_script import IF_OK, draw, parse, shrink
+from lifecycle_script import IF_OK, SLOW_SCRIPT_S, draw, parse, shrink
 from resp import RespError
 from tiers import PRESENT
 
@@ -121,7 +121,7 @@ class Run:
     def __init__(self, script, version):
         self.script, self.clients, self.findings, self.events = script, Clients(), [], []
         self.keys = [subject.key for subject in self.clients.subjects]
-        self.operator = Operator(script.deployment, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))
+        self.operator = Operator(script, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))
 
     def watch(self, seconds):
         end = now() + seconds
@@ -143,11 +143,37 @@ class Run:
         primaries = [server for server in self.operator.running() if is_primary(server)]
         return all(any(serves(server, key) for server in primaries) for key in self.keys)
 
+    def expect_script_reply(self, server):
+        """A handover that was under way refuses the script at once. Only a lost lease withholds the reply of one that has run."""
+        began = now()
+        try:
+            if client := self.operator.scripts.pop(server, None):
+                client.read()
+        except OSError:
+            if now() > began + SLOW_SCRIPT_S / 2:
+                self.findings.append(Finding("needless_failover", f"a script below busy-reply-threshold has deposed {server}", []))
+
+    def impairs(self, name, server):
+        lacks_room = name == "fill_disk" and server in self.operator.disks.full and self.script.deployment.files != "none"
+        return (lacks_room or name == "stale_password") and server not in self.operator.arbiters
+
+    def expect_risk(self, name, server):
+        """The replica still works, but would not after a failover."""
+        def is_noticed():
+            return not server.alive() or is_primary(server) or not self.status().startswith("OK")
+
+        if not happens(is_noticed, RECOVERY_LIMIT_S):
+            self.findings.append(Finding("hidden_risk", f"the status is still OK after {name} at the replica {server}", []))
+
     def perform_if_ok(self, name, *arguments):
         """Returns whether the action was performed and survived."""
         if not happens(lambda: self.status().startswith("OK"), OK_LIMIT_S):
             return False
-        self.perform(name, *arguments)
+        server = self.perform(name, *arguments)
+        if name == "slow_script":
+            self.expect_script_reply(server)
+        elif server and self.impairs(name, server):
+            self.expect_risk(name, server)
         self.watch(2)  # The leases of before have ended.
         if not (served := self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S)):
             self.findings.append(Finding("not_ok", f"the status was OK, but {name} has caused an outage:\n{self.status()}", []))
@@ -167,6 +193,7 @@ class Run:
         began = now()
         chosen = self.watch(float(*arguments)) if name == "wait" else self.operator.perform(name, *arguments)
         self.events.append((began, " ".join([name, *arguments, f"({chosen})" if chosen else ""])))
+        return chosen
 
     def play(self):
         self.operator.start_all()

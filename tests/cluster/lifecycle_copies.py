@@ -4,6 +4,7 @@ import shutil
 
 from history import now
 from lifecycle_addresses import addresses_of
+from lifecycle_machines import data_folder
 from lifecycle_oracle import Copy, Survey
 from processes import new_folder
 from resp import RespError
@@ -28,7 +29,7 @@ def jobs_on_disk(server, keys):
     """What a server without the module loads from a copy of the files."""
     config = {"cluster-enabled": "no", "appendonly": server.settings()["appendonly"]}
     reader = Server(new_folder(), "reader", native=True, config=config, version=server.version)
-    for path in (server.folder / name for name in DATA_FILES):
+    for path in (data_folder(server) / name for name in DATA_FILES):
         if path.exists():
             (shutil.copytree if path.is_dir() else shutil.copy)(path, reader.folder / path.name)
     try:

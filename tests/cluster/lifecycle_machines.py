@@ -1,13 +1,63 @@
-"""What the lifecycle fuzzer does to the machine below a server: it takes privileges away, loses unsynced writes and reboots."""
+"""What the lifecycle fuzzer does to the machine below a server: it breaks its disk, loses unsynced writes and reboots."""
 import functools
 import os
 import subprocess
 import uuid
 
+from disks import Disk
+from expect import Skipped
+from network import enter_hub
 from processes import new_folder
 
 # Without this capability, the permissions of a folder also bind root.
 UNPRIVILEGED = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-dac_override"]
+
+
+def data_folder(server):
+    return server.settings()["dir"]
+
+
+def can_mount():
+    try:
+        enter_hub()
+    except Skipped:
+        return False
+    return True
+
+
+class Disks:
+    """The disks of all servers. Only if `small` is set, and mounts are allowed, does each one get a file system that can fill up."""
+
+    def __init__(self, small):
+        self.are_small, self.mounts = small and can_mount(), {}
+        self.failed, self.full = set(), set()  # A full disk counts as a failed one, too.
+
+    def attach(self, server):
+        if self.are_small:
+            self.mounts[server] = Disk(server, "tmpfs")
+
+    def make_read_only(self, server):
+        self.failed.add(server)
+        data_folder(server).chmod(0o555)
+
+    def fill(self, server):
+        if self.are_small:
+            self.failed.add(server)
+            self.full.add(server)
+            self.mounts[server].fail()
+
+    def mend(self, server):
+        data_folder(server).chmod(0o755)
+        if server in self.full:
+            self.mounts[server].mend()
+        self.failed.discard(server)
+        self.full.discard(server)
+
+    def close(self):
+        for server in list(self.failed):
+            self.mend(server)
+        for disk in self.mounts.values():
+            disk.end()
 
 
 def with_new_boot_id():
@@ -35,12 +85,13 @@ class UnsyncedFiles:
 
     def __init__(self, server):
         self.server, self.manifest = server, self.read_manifest(server)
-        self.marks = {path: path.read_bytes() for path in server.folder.glob("*.marks")}
-        self.sizes = {path: path.stat().st_size for path in server.folder.glob("appendonlydir/*.incr.aof")}
+        self.marks = {path: path.read_bytes() for path in data_folder(server).glob("*.marks")}
+        self.sizes = {path: path.stat().st_size for path in data_folder(server).glob("appendonlydir/*.incr.aof")}
 
     @staticmethod
     def read_manifest(server):
-        return [path.read_text() for path in server.folder.glob("appendonlydir/*.aof.manifest") if "temp-" not in path.name]
+        manifests = data_folder(server).glob("appendonlydir/*.aof.manifest")
+        return [path.read_text() for path in manifests if "temp-" not in path.name]
 
     def roll_back(self):
         """Returns whether anything can be lost. A rewrite syncs the files."""

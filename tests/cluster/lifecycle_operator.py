@@ -10,9 +10,9 @@ from expect import wait_until
 from history import now
 from lifecycle_addresses import Announcements
 from lifecycle_copies import DATA_FILES
-from lifecycle_machines import UNPRIVILEGED, UnsyncedFiles, reboot
+from lifecycle_machines import UNPRIVILEGED, Disks, UnsyncedFiles, data_folder, reboot
 from lifecycle_oracle import Loss, Survey
-from lifecycle_script import FILES, SERVERS_MAX
+from lifecycle_script import FILES, SERVERS_MAX, SLOW_SCRIPT_S, STALL_LIMIT_MS
 from processes import new_folder, take_port
 from resp import RespError, slot_of
 from servers import Server
@@ -22,6 +22,7 @@ SLOW_SAVE_US = 1_000_000  # for each key
 SLOW_LOAD_US = {"no": 1_000_000, "yes": 1_000}  # by `appendonly`: for each key of a dump, or each command of an append-only file
 SAVE_LIMIT_S = 10
 UNSYNCED_S = 0.5
+SLOW_SCRIPT = f"#!lua\nlocal ends = os.clock() + {SLOW_SCRIPT_S} repeat until os.clock() >= ends return 1"
 
 
 def happens(condition, limit_s):
@@ -51,11 +52,14 @@ def last_save(server):
 
 
 def is_stock_panic(log):
-    """Whether this log of one process shows a replica that has ended itself because its save failed.
+    """Whether this log of one process shows a server that has ended itself because it could not write, as stock Valkey does.
 
-    Valkey does so by default (replica-ignore-disk-write-errors). A server whose save failed as a primary has to go on.
+    A replica does so by default (replica-ignore-disk-write-errors). A primary has to go on, unless it syncs every write.
     """
-    roles = re.findall(r"^\d+:([MS]) .* Background saving (?:error|terminated by signal)", log, re.MULTILINE)
+    if "Can't recover from AOF write error when the AOF fsync policy is 'always'" in log:
+        return True
+    failure = "Background saving (?:error|terminated by signal)|(?:Error|Short write while) writing to the AOF file"
+    roles = re.findall(rf"^\d+:([MS]) .* (?:{failure})", log, re.MULTILINE)
     return roles[-1:] == ["S"] and "Replica was unable to write command to disk" in log
 
 
@@ -66,13 +70,16 @@ def kill_group(server):
 
 
 class Operator:
-    def __init__(self, deployment, version, clients, copies):
+    def __init__(self, script, version, clients, copies):
+        deployment = script.deployment
         self.deployment, self.version, self.clients, self.copies = deployment, version, clients, copies
+        self.config = {"swim.core-stall-limit-ms": STALL_LIMIT_MS} if script.has("slow_script") else {}
         self.folder, self.servers, self.retired, self.losses = new_folder(), [], [], []
         self.cluster, self.lost_a_disk = deployment.cluster_command(), False
-        self.announcements, self.failed_disks = Announcements(deployment.announce), set()
+        self.announcements, self.disks = Announcements(deployment.announce), Disks(small=script.has("fill_disk"))
         self.log_starts = {}  # by server, while it is meant to run: the length of its log before its last start
         self.crashed, self.reaped_at = [], now()
+        self.scripts = {}  # by server: the connection that gets the reply of its last slow script
         self.arbiters = [self.new_server({"swim.arbiter": "yes"}) for _ in range(deployment.arbiters)]
         for _ in range(deployment.data_servers()):
             self.new_server()
@@ -81,17 +88,17 @@ class Operator:
 
     def new_server(self, more=None):
         number = len(self.servers) + len(self.retired)
-        name, config = f"n{number}", self.deployment.config(number) | (more or {})
+        name, config = f"n{number}", self.deployment.config(number) | self.config | (more or {})
         server = Server(self.folder, name, config=config, version=self.version, native=False)
         server.inside = UNPRIVILEGED if os.getuid() == 0 else []
         self.announcements.configure(server, number)
+        self.disks.attach(server)
         self.servers.append(server)
         return server
 
     def close(self):
         self.announcements.close()
-        for server in list(self.failed_disks):
-            self.make_writable(server)
+        self.disks.close()
         shutil.rmtree(self.folder)
 
     def publish_addresses(self):
@@ -134,7 +141,7 @@ class Operator:
             try:
                 server.wait_for_ping()
             except AssertionError:
-                if server.alive() or server not in self.failed_disks:
+                if server.alive() or server not in self.disks.failed:
                     raise
 
     def log_of_process(self, server):
@@ -146,7 +153,7 @@ class Operator:
         if gone := [server for server in self.log_starts if not server.alive()]:
             for server in gone:
                 log = self.log_of_process(server)
-                could_not_start = server in self.failed_disks and "Ready to accept connections" not in log
+                could_not_start = server in self.disks.failed and "Ready to accept connections" not in log
                 if not could_not_start and not is_stock_panic(log):
                     self.crashed.append(server)
             self.ended(gone)
@@ -162,7 +169,7 @@ class Operator:
 
     def ended(self, servers):
         for server in servers:
-            saved = server.wait_exit() == 0 and self.deployment.files != "none"
+            saved = server.wait_exit() == 0 and self.deployment.files != "none" and server not in self.disks.full
             self.copies.note_end(server, saved)
             if server in self.log_starts:
                 self.note_crash_report(server)
@@ -200,8 +207,8 @@ class Operator:
         self.with_machine(servers)
         self.lost_a_disk = True
         for server in servers:
-            self.make_writable(server)
-            for path in set(server.folder.iterdir()) - {server.log_path}:
+            self.disks.mend(server)
+            for path in set(data_folder(server).iterdir()) - {server.log_path}:
                 delete(path)
             self.copies.note_wiped(server)
 
@@ -213,15 +220,15 @@ class Operator:
         self.with_machine(servers)
         self.lost_a_disk = True
         for server in servers:
-            self.make_writable(server)
+            self.disks.mend(server)
             for name in DATA_FILES:
-                delete(server.folder / name)
+                delete(data_folder(server) / name)
             self.copies.note_damaged(server)
 
     def with_end_of_file(self, servers):
         self.with_machine(servers)
         for server in servers:
-            for path in sorted(server.folder.glob("appendonlydir/*.incr.aof"), key=os.path.getmtime)[-1:]:
+            for path in sorted(data_folder(server).glob("appendonlydir/*.incr.aof"), key=os.path.getmtime)[-1:]:
                 os.truncate(path, path.stat().st_size // 2)
             self.copies.note_damaged(server)
 
@@ -315,9 +322,23 @@ class Operator:
         """From its next start on."""
         server.config["key-load-delay"] = SLOW_LOAD_US[server.settings()["appendonly"]]
 
-    def break_link(self, server):
-        """It cannot log in at a primary until it restarts, as after a change of the password."""
+    def slow_script(self, server):
+        """The script outlasts swim.core-stall-limit-ms, but not the threshold."""
+        attempt(server, "CONFIG", "SET", "busy-reply-threshold", 0 if server.port % 2 else 60_000)
+        with contextlib.suppress(OSError):
+            client = server.connect(timeout_s=60)
+            for key in self.copies.keys:
+                if client.ask("EVAL", "#!lua\nreturn 1", 1, key) == 1:
+                    client.send(["EVAL", SLOW_SCRIPT, 1, key])
+                    self.scripts[server] = client
+                    return
+
+    def stale_password(self, server):
+        """It cannot log in at a primary until it restarts, as after a change of the password. It stays connected for now."""
         attempt(server, "CONFIG", "SET", "masterauth", "wrong")
+
+    def break_link(self, server):
+        self.stale_password(server)
         attempt(server, "CLIENT", "KILL", "TYPE", "MASTER")
 
     def fail_save(self, server):
@@ -329,15 +350,14 @@ class Operator:
 
         Only a server with save points answers MISCONF, so this process gets some.
         """
-        self.failed_disks.add(server)
-        server.folder.chmod(0o555)
+        self.disks.make_read_only(server)
         attempt(server, "CONFIG", "SET", "save", FILES["dumps"]["save"])
         attempt(server, "BGSAVE", "SCHEDULE")
         happens(lambda: not server.alive() or last_save(server) == "err", SAVE_LIMIT_S)
 
-    def make_writable(self, server):
-        self.failed_disks.discard(server)
-        server.folder.chmod(0o755)
+    def fill_disk(self, server):
+        """Nothing fails until the server next needs room. It keeps its save points, so that it may never notice."""
+        self.disks.fill(server)
 
     def mend(self, server):
         """As docs/recovering.md says: make room and run BGSAVE, or restart a server that could not write its state file."""
@@ -346,8 +366,8 @@ class Operator:
                 attempt(server, "BGSAVE", "SCHEDULE")
             return outcome == "ok" or not server.alive()
 
-        was_failed = server in self.failed_disks
-        self.make_writable(server)
+        was_failed = server in self.disks.failed
+        self.disks.mend(server)
         if server.alive() and "the state file cannot be written any more" in self.log_of_process(server):
             self.restart(server)
         elif was_failed or "rdb_last_bgsave_status:err" in (attempt(server, "INFO", "persistence") or ""):
@@ -378,7 +398,7 @@ class Operator:
         self.launch([server for server in self.servers if not server.alive()])
 
     def mend_disk(self, number):
-        if failed := [server for server in self.servers if server in self.failed_disks]:
+        if failed := [server for server in self.servers if server in self.disks.failed]:
             self.mend(failed[number % len(failed)])
 
     def stop_all(self):

@@ -61,18 +61,26 @@ PINNED = {
         replace any 3
         replace any 0
         wait 12""",
-    "both_servers_get_new_addresses": """
-        shards=0 replicas=1 files=dumps seeds=last
-        readdress replica 0
-        wait 1
-        readdress replica 0
-        readdress primary 0""",
     "failed_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes announce=cluster-ip
         fail_disk_if_ok primary 0
         mend_disk 0
         fail_disk_if_ok replica 0
         power_cycle""",
+    "full_disks": """
+        shards=0 replicas=2 files=dumps confirmed=yes
+        fill_disk_if_ok replica 0
+        lose primary 0
+        wait 1
+        save any 0
+        save any 1
+        mend_disk 0
+        power_cycle""",
+    "stale_password_and_slow_script": """
+        shards=0 replicas=2 files=none confirmed=yes
+        slow_script_if_ok primary 0
+        stale_password_if_ok replica 0
+        lose primary 0""",
 }
 
 

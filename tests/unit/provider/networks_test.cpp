@@ -51,6 +51,21 @@ TEST_CASE("a node whose address changes tells everybody the new one") {
   CHECK(all_see(world, 3, moved));
 }
 
+TEST_CASE("two members of a shard find each other although one moves right after the other") {
+  World world;
+  form(world, 2);
+  const auto shard = world.nodes[1].provider->shard_id();
+  REQUIRE(world.result(2, world.submit(2, contract::JoinShard{{}, shard})).outcome == Outcome::ok);
+  std::uint8_t host = 0;
+  for (const int node : {2, 2, 1}) {
+    world.crash(node);
+    const auto moved = world.nodes[node].address = Address::v4(10, 0, 9, ++host, 17'000);
+    world.start(node);
+    REQUIRE(world.run_until(seconds(10), [&] { return all_see(world, node, moved); }));
+    world.run_for(milliseconds(100));
+  }
+}
+
 TEST_CASE("an address that is announced holds, and may be changed") {
   World world;
   form(world, 3);
