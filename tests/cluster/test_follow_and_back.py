@@ -125,6 +125,33 @@ def test_a_replica_that_restarts_as_a_native_primary_is_not_taken_for_the_succes
         equal(primary.ask("SET", "key", "value"), "OK", "a write to the primary")
 
 
+@pytest.mark.module_only("from the module to a native cluster")
+@pytest.mark.parametrize("missed", ["pings", "a write"])
+def test_a_replica_that_was_promoted_by_hand_succeeds_only_if_it_has_missed_no_write(missed):
+    with Cluster(2, config=ON_DISK).start() as cluster:
+        primary, replica = cluster
+        cluster.create_small([primary], [(replica, primary)])
+        replicas_go_first([(primary, replica)])
+        primary.call("SET", "key", "first")
+        wait_until(lambda: has_all(replica, primary), "the replica has the write")
+        replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+
+        def gap():
+            return int(primary.replication()["master_repl_offset"]) - int(replica.replication()["second_repl_offset"]) + 1
+
+        if missed == "a write":
+            primary.call("SET", "key", "x" * 13)
+            equal(gap(), 3 * len("*1\r\n$4\r\nPING\r\n"), "the length of the write")
+            switch(primary, "lacks writes", 2, "--back", "--takeover", f"{replica.host}:{replica.port}")
+            equal(primary.ask("SET", "key", "value"), "OK", "a write to the primary")
+            return
+        listener = primary.connect()  # A primary sends PINGs only while it has a replica.
+        listener.call("PSYNC", replica.replication()["master_replid2"], replica.replication()["second_repl_offset"])
+        primary.call("CONFIG", "SET", "repl-ping-replica-period", 1)
+        wait_until(gap, "the primary has sent a PING")
+        switch(primary, "restart an old primary", 1, "--back", "--takeover", f"{replica.host}:{replica.port}")
+
+
 @pytest.mark.module_only("from the module to a plain server")
 def test_back_to_a_plain_primary():
     """The same without a cluster: a replica that is started without the module, and becomes a primary."""

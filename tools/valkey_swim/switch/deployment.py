@@ -32,6 +32,12 @@ class NodeLine(NamedTuple):
     def address(self) -> str:
         return self.endpoint.partition("@")[0]
 
+    @property
+    def slot_ranges(self) -> list[tuple[int, int]]:
+        """Slots that are being migrated key by key are listed once more in brackets, which this leaves out."""
+        ranges = [slots.split("-") for slots in self.slots if not slots.startswith("[")]
+        return [(int(bounds[0]), int(bounds[-1])) for bounds in ranges]
+
 
 @dataclasses.dataclass
 class NativeFacts:
@@ -105,8 +111,7 @@ class Server:
 
     @property
     def slot_ranges(self) -> list[tuple[int, int]]:
-        own = [slots.split("-") for node in self.nodes if "myself" in node.flags for slots in node.slots]
-        return [(int(bounds[0]), int(bounds[-1])) for bounds in own if not bounds[0].startswith("[")]
+        return [bounds for node in self.nodes if "myself" in node.flags for bounds in node.slot_ranges]
 
     def competes_with(self, other: Server) -> bool:
         """Both of these primaries accept writes for the same keys."""
@@ -115,16 +120,19 @@ class Server:
 
     def can_succeed(self, primary: Server) -> bool:
         if self.is_primary:
-            return self.competes_with(primary) and has_taken_over(self.replication, primary.replication)
+            return self.competes_with(primary) and pings_since_promotion(self.replication, primary.replication) is not None
         return (self.replication["master_replid"] == primary.replication["master_replid"]
                 and self.replication["master_link_status"] == "up")
 
 
-def has_taken_over(successor: dict[str, str], primary: dict[str, str]) -> bool:
-    """The arguments are their replies to INFO replication. A paused primary still adds a PING to its stream now and then."""
+def pings_since_promotion(successor: dict[str, str], primary: dict[str, str]) -> int | None:
+    """The arguments are their replies to INFO replication. A paused primary still adds a PING to its stream now and then.
+
+    Returns None if the offsets show that the successor lacks more than a few PINGs. Only the stream itself can prove the opposite.
+    """
     ping_bytes, most_pings = len("*1\r\n$4\r\nPING\r\n"), 60
-    gap = int(primary["master_repl_offset"]) - (int(successor["second_repl_offset"]) - 1)
-    return successor["master_replid2"] == primary["master_replid"] and gap in range(0, ping_bytes * most_pings, ping_bytes)
+    pings, rest = divmod(int(primary["master_repl_offset"]) - (int(successor["second_repl_offset"]) - 1), ping_bytes)
+    return pings if successor["master_replid2"] == primary["master_replid"] and rest == 0 and 0 <= pings < most_pings else None
 
 
 @dataclasses.dataclass(frozen=True)

@@ -42,24 +42,25 @@ def disabled_commands(connection: Connection) -> list[str]:
     return [group[0].upper() for group in groups if names and not set(group) & set(names)]
 
 
-def verdict_by_rules(connection: Connection, user: str, command: tuple[str, ...]) -> str | None:
-    """Redis 6.2 has no ACL DRYRUN, so the user's rules are applied here, in their order."""
-    description = optional(connection, "ACL", "GETUSER", user)
-    if not description or not connection.fields("INFO", "server")["redis_version"].startswith("6."):
-        return None
+def rules_allow(connection: Connection, rules: list[str], command: tuple[str, ...]) -> bool:
     name, subcommand = (word.lower() for word in command[:2])
     is_allowed = False
-    for rule in pairs(description)["commands"].split():
+    for rule in rules:
         target = rule[1:]
         in_category = target.startswith("@") and name in (optional(connection, "ACL", "CAT", target[1:]) or [])
         if in_category or target in ("@all", name, f"{name}|{subcommand.removesuffix('range')}"):
             is_allowed = rule.startswith("+")
-    return "OK" if is_allowed else f"the user {user} may not run it"
+    return is_allowed
 
 
 def denied_commands(connection: Connection, user: str) -> dict[str, str]:
-    verdicts = {" ".join(command[:2]): optional(connection, "ACL", "DRYRUN", user, *command)
-                or verdict_by_rules(connection, user, command) for command in TAKEOVER_COMMANDS}
+    """Redis 6.2 has no ACL DRYRUN, so there the user's rules are applied in their order."""
+    if connection.fields("INFO", "server")["redis_version"].startswith("6."):
+        description = optional(connection, "ACL", "GETUSER", user)
+        rules = pairs(description)["commands"].split() if description else ["+@all"]
+        return {" ".join(command[:2]): f"the user {user} may not run it"
+                for command in TAKEOVER_COMMANDS if not rules_allow(connection, rules, command)}
+    verdicts = {" ".join(command[:2]): optional(connection, "ACL", "DRYRUN", user, *command) for command in TAKEOVER_COMMANDS}
     return {command: verdict for command, verdict in verdicts.items() if verdict and verdict != "OK"}
 
 

@@ -60,8 +60,7 @@ def server_notes(server: Server, facts: NativeFacts) -> Iterator[str]:
 
 
 def unassigned_slots(server: Server) -> int:
-    ranges = [slots.split("-") for node in server.nodes for slots in node.slots if not slots.startswith("[")]
-    return SLOTS - sum(int(bounds[-1]) - int(bounds[0]) + 1 for bounds in ranges)
+    return SLOTS - sum(last - first + 1 for node in server.nodes for first, last in node.slot_ranges)
 
 
 def bus_distances(server: Server) -> set[int]:

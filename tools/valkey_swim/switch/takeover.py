@@ -7,7 +7,7 @@ from typing import Any, Callable, NoReturn
 
 from ..connection import Access, Connection
 from ..errors import ErrorReply, Failure
-from .deployment import Deployment, Kind, Server, has_taken_over
+from .deployment import Deployment, Kind, Server, pings_since_promotion
 from .survey import connect, sentinel_access
 from .way_back import step_before_handing_back
 
@@ -35,7 +35,7 @@ def hand_back(deployment: Deployment, access: Access, program: str) -> str:
         connections = {server.address: stack.enter_context(connect(server.address, access)) for server in deployment.answering()}
         sentinels = [(stack.enter_context(connect(sentinel.address, sentinel_access(access))), sentinel.name)
                      for sentinel in deployment.sentinels()]
-        HandBack(deployment, connections, sentinels).run()
+        HandBack(deployment, access, connections, sentinels).run()
     return "The slots are back."
 
 
@@ -50,8 +50,9 @@ def wait_for(condition: Callable[[], bool], limit_s: float, failure: str) -> Non
 class HandBack:
     """Native replicas take over from the primaries that run the module. It can be repeated after an interruption."""
 
-    def __init__(self, deployment: Deployment, connections: dict[str, Connection],
+    def __init__(self, deployment: Deployment, access: Access, connections: dict[str, Connection],
                  sentinels: list[tuple[Connection, str]]) -> None:
+        self._access = access
         self._connections = connections
         self._sentinels = sentinels
         self._primaries = deployment.serving()
@@ -80,12 +81,22 @@ class HandBack:
             for primary in self._primaries:
                 self._ask(primary, "CLIENT", "PAUSE", str(PAUSE_MS), "WRITE")
             for primary, successor in self._promoted:
-                if not has_taken_over(successor.replication, self._replication(primary)):
+                if not self._has_all_writes(successor, primary):
                     self._ask(primary, "CLIENT", "UNPAUSE")
-                    raise Failure(f"{successor.address} lacks writes of {primary.address}")
+                    raise Failure(f"{successor.address} lacks writes of {primary.address}. Start it with the module again; "
+                                  "writes that it has accepted are lost")
             wait_for(self._successors_have_caught_up, CATCH_UP_S, "the replicas did not catch up in time")
         except Failure as failure:
             self._undo(failure)
+
+    def _has_all_writes(self, successor: Server, primary: Server) -> bool:
+        """Reads what the paused primary has replicated since the successor was promoted."""
+        pings = pings_since_promotion(successor.replication, self._replication(primary))
+        if not pings:
+            return pings == 0
+        with connect(primary.address, self._access) as stream:
+            answer = stream.ask("PSYNC", successor.replication["master_replid2"], successor.replication["second_repl_offset"])
+            return answer.startswith("CONTINUE") and all(stream.receive(CATCH_UP_S)[0].upper() == "PING" for _ in range(pings))
 
     def _successors_have_caught_up(self) -> bool:
         return all(self._offset(primary) <= self._offset(successor)
