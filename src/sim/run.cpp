@@ -152,12 +152,7 @@ class Run {
     RunResult made;
     made.seed = settings_.seed;
     made.conditions = conditions_;
-    made.violations = cluster.oracle().violations;
-    made.coverage = cluster.oracle().coverage;
-    made.hash = cluster.oracle().hash();
-    made.events = cluster.scheduler().executed();
-    made.virtual_time = cluster.now() - WorldTime{};
-    return made;
+    return with_outcome(std::move(made), cluster);
   }
 
   RunSettings settings_;
@@ -166,6 +161,15 @@ class Run {
   std::string conditions_;
 };
 }  // namespace
+
+RunResult with_outcome(RunResult result, Cluster& cluster) {
+  result.violations = cluster.oracle().violations;
+  result.coverage = cluster.oracle().coverage;
+  result.hash = cluster.oracle().hash();
+  result.events = cluster.scheduler().executed();
+  result.virtual_time = cluster.now() - WorldTime{};
+  return result;
+}
 
 RunResult run_shard_seed(const RunSettings& settings, Cluster::Tracer tracer) {
   return Run(settings, std::move(tracer)).go();

@@ -33,6 +33,9 @@ struct RunResult {
   Duration virtual_time;
 };
 
+// Completes the result with what the oracle and the scheduler have recorded.
+RunResult with_outcome(RunResult result, Cluster& cluster);
+
 RunResult run_shard_seed(const RunSettings& settings, Cluster::Tracer tracer = {});
 
 }  // namespace vswim::sim

@@ -34,12 +34,7 @@ class Forming {
     calm();
     if (expect("the servers become one whole cluster")) replace_one();
     if (world_.rebalance && made_whole_) grow_and_shrink();
-    made_.violations = cluster_.oracle().violations;
-    made_.coverage = cluster_.oracle().coverage;
-    made_.hash = cluster_.oracle().hash();
-    made_.events = cluster_.scheduler().executed();
-    made_.virtual_time = cluster_.now() - WorldTime{};
-    return std::move(made_);
+    return with_outcome(std::move(made_), cluster_);
   }
 
  private:

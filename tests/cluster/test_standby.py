@@ -164,6 +164,17 @@ def demote(cluster, other):
     wait_until(lambda: cluster[0].call("SWIM.FOLLOW", "DEMOTE", list_of(other).strip('"')), "DEMOTE", 60)
 
 
+def exchanged_roles(shards):
+    """Returns a cluster that has become the standby of its former standby, and that one."""
+    first = source_cluster(shards)
+    second = standby_of(first, shards)
+    equal(command_takeover(second[0]), "OK", "the takeover")
+    wait_until(lambda: "SWIM.FOLLOW DEMOTE" in str(first[0].call("SWIM.STATUS")), "its status names DEMOTE")
+    demote(first, second)
+    wait_until_in_step(first)
+    return first, second
+
+
 def test_an_old_fence_spares_the_cluster_that_has_taken_over_since():
     """One server of the first cluster never returns, so the fence of the second one stays up."""
     first = source_cluster(1, replicas=2)
@@ -192,11 +203,7 @@ def test_an_old_fence_spares_the_cluster_that_has_taken_over_since():
 
 
 def test_a_fenced_cluster_keeps_its_own_writes_until_it_is_demoted():
-    first = source_cluster(1)
-    second = standby_of(first, 1)
-    equal(command_takeover(second[0]), "OK", "the takeover")
-    demote(first, second)
-    wait_until_in_step(first)
+    first, second = exchanged_roles(1)
     shut_down(first[0])
     load_keys(second.addresses, 50, name="only")
     shut_down(second[0])
@@ -217,11 +224,7 @@ def test_a_fenced_cluster_keeps_its_own_writes_until_it_is_demoted():
 
 
 def test_a_forced_failback_right_after_a_restart_serves_and_fences_the_former_standby():
-    first = source_cluster(2)
-    second = standby_of(first, 2)
-    equal(command_takeover(second[0]), "OK", "the takeover")
-    demote(first, second)
-    wait_until_in_step(first)
+    first, second = exchanged_roles(2)
     for server in (*second, *first):
         server.call("SAVE")
         server.kill()
@@ -342,12 +345,7 @@ def test_a_follower_waits_for_the_end_of_a_native_slot_migration():
 
 
 def test_a_new_server_of_a_promoted_cluster_does_not_join_the_demoted_one():
-    first = source_cluster(1)
-    second = standby_of(first, 1)
-    equal(command_takeover(second[0]), "OK", "the takeover")
-    wait_until(lambda: "SWIM.FOLLOW DEMOTE" in str(first[0].call("SWIM.STATUS")), "its status names DEMOTE")
-    demote(first, second)
-    wait_until_in_step(first)
+    _, second = exchanged_roles(1)
     (new,) = Cluster(1, config=second[0].config).start()
     wait_until(lambda: follows(new, second[0]) and new.id() in second[0].nodes(), "it is a replica in the promoted cluster", 60)
 

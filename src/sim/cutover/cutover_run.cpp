@@ -40,12 +40,7 @@ class CutoverRun {
     follow_through_faults(faults);
     if (become_ready())
       is_emptied ? take_over_from_emptied_source() : is_forced ? take_over_by_force() : take_over_in_order();
-    result_.violations = cluster_.oracle().violations;
-    result_.coverage = cluster_.oracle().coverage;
-    result_.hash = cluster_.oracle().hash();
-    result_.events = cluster_.scheduler().executed();
-    result_.virtual_time = cluster_.now() - WorldTime{};
-    return std::move(result_);
+    return with_outcome(std::move(result_), cluster_);
   }
 
  private:

@@ -2,6 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "core/cutover/shard_cutover.hpp"
+#include "source_texts.hpp"
 
 namespace vswim::core::cutover::one_shard {
 namespace {
@@ -10,15 +11,8 @@ using Write = ShardCutover::Write;
 
 const std::string id_a(40, 'a'), id_b(40, 'b');
 
-std::string line(const std::string& id, int port, const std::string& flags, const std::string& rest = "") {
-  return id + " 10.0.0.1:" + std::to_string(port) + "@1 " + flags + " - 0 0 1 connected" + rest + "\n";
-}
-
-SlotSet slots(std::uint32_t first, std::uint32_t last) {
-  SlotSet set;
-  for (auto slot = first; slot <= last; ++slot) set.set(slot);
-  return set;
-}
+using source_texts::line;
+using source_texts::slots;
 
 // A primary of the other cluster, as far as a takeover asks it.
 struct Primary {

@@ -6,6 +6,7 @@
 #include "core/source/lag_meter.hpp"
 #include "core/source/monitor.hpp"
 #include "core/source/resp.hpp"
+#include "source_texts.hpp"
 
 namespace vswim::core::source {
 namespace {
@@ -21,15 +22,8 @@ Reply parsed(const std::string& bytes) {
   return reply.reply;
 }
 
-std::string line(const std::string& id, int port, const std::string& flags, const std::string& rest = "") {
-  return id + " 10.0.0.1:" + std::to_string(port) + "@1 " + flags + " - 0 0 1 connected" + rest + "\n";
-}
-
-SlotSet slots(std::uint32_t first, std::uint32_t last) {
-  SlotSet set;
-  for (auto slot = first; slot <= last; ++slot) set.set(slot);
-  return set;
-}
+using source_texts::line;
+using source_texts::slots;
 
 }  // namespace
 
