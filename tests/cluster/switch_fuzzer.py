@@ -5,29 +5,23 @@ A seed draws the deployment and the operator's mistakes. Clients write to every 
 lost writes. The findings are an acknowledged write that is missing after a migration, a crash, and a tool that never says Done.
 The mistakes lose no data by themselves: a primary is restarted only if it keeps files, and killed only if it syncs each write.
 """
-import argparse
-import contextlib
 import dataclasses
 import itertools
-import pathlib
 import random
 import sys
-import tempfile
-import threading
 import time
 
+from cutover_fuzzing import Writer, acknowledged, check_writes, main
 from expect import SERVERS
-from harness import LIMIT_FACTOR, Cluster, check_server_logs, end_servers, say, wait_until
+from harness import LIMIT_FACTOR, Cluster, check_server_logs, wait_until
 from lifecycle_operator import attempt, happens, is_primary
 from lifecycle_script import FILES
 from processes import take_port
-from resp import RespError
 from switch_operator import Operator
 from test_follow import follows
 from tiers import PRESENT
 
 MISTAKES = ("early takeover", "restart", "restart", "kill", "kill", "new configuration", "old configuration", "failover")
-TAGS = ("b", "a")  # one in each half of the slots
 REDIS = ("redis-6.2", "redis-7.0", "redis-7.2")
 STALL_LIMIT_S = 60 * LIMIT_FACTOR  # The tool has no new advice for so long.
 STEPS_MAX = 150
@@ -51,24 +45,6 @@ def draw(rng):
         kind, 1 if kind == "cluster" else rng.randint(1, 3), rng.choice(("dumps", "dumps", "everysec", "always", "none")),
         source if (SERVERS / source).exists() else version, version, kind == "plain" and rng.random() < 0.3,
     )  # fmt: skip
-
-
-class Writer(threading.Thread):
-    """It sends its writes to one server, whatever that is at the time."""
-
-    def __init__(self, server):
-        super().__init__(daemon=True)
-        self.server, self.acknowledged, self.ends = server, {}, threading.Event()  # The values are times.
-
-    def run(self):
-        numbers = itertools.count()
-        while not self.ends.wait(0.05):
-            with contextlib.suppress(OSError, RespError), contextlib.closing(self.server.connect(timeout_s=1)) as client:
-                while not self.ends.wait(0.02):
-                    number = next(numbers)
-                    key = f"{{{TAGS[number % 2]}}}{self.server.name}:{number}"
-                    if client.ask("SET", key, 1) == "OK":
-                        self.acknowledged[key] = time.strftime("%T")
 
 
 def start(deployment):
@@ -168,16 +144,8 @@ class Run:
                 seen.clear()
         raise AssertionError(f"dead end:\n{operator.told[-1]}")
 
-    def check_writes(self):
-        written = {key: at for writer in self.writers for key, at in list(writer.acknowledged.items())}
-
-        def lost():
-            primaries = [server for server in self.servers if is_primary(server)]
-            return set(written).difference(*(attempt(server, "KEYS", "*") or () for server in primaries))
-
-        if not happens(lambda: not lost(), 20 * LIMIT_FACTOR):
-            missing = sorted((written[key], key) for key in lost())
-            raise AssertionError(f"{len(missing)} of {len(written)} writes are lost, from {missing[:1]} to {missing[-1:]}")
+    def history(self):
+        return [next(same) for _, same in itertools.groupby(self.operator.events, lambda event: event.partition(" ")[2])]
 
     def play(self):
         if self.deployment.kind == "sentinel":
@@ -190,42 +158,9 @@ class Run:
             if not back:
                 self.operator.begin()
             self.migrate(back)
-            self.check_writes()
+            check_writes(acknowledged(self.writers), self.servers)
         check_server_logs()
 
 
-def run(seed):
-    """Returns the deployment, and a description of the finding if there is one."""
-    played = Run(seed)
-    try:
-        played.play()
-        return played.deployment, None
-    except AssertionError as finding:
-        kept = pathlib.Path(tempfile.mkdtemp(prefix="vswim-switch-"))
-        for server in played.servers:
-            (kept / f"{server.name}-{server.port}.log").write_text(server.log())
-        steps = [next(same) for _, same in itertools.groupby(played.operator.events, lambda event: event.partition(" ")[2])][-40:]
-        return played.deployment, "\n  ".join([str(finding), *steps, f"The logs are in {kept}."])
-    finally:
-        for writer in played.writers:
-            writer.ends.set()
-        end_servers()
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 30), help="the first seed; the default is random")
-    parser.add_argument("--minutes", type=float, default=0, help="go on with further seeds for so long")
-    options = parser.parse_args()
-    end, failures = time.monotonic() + 60 * options.minutes, 0
-    for seed in itertools.count(options.seed):
-        deployment, finding = run(seed)
-        say(f"seed {seed}, {deployment}: {f'FOUND {finding}' if finding else 'ok'}")
-        failures += bool(finding)
-        if time.monotonic() >= end:
-            say(f"{failures} of {seed - options.seed + 1} runs had a finding")
-            return int(failures > 0)
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(main(Run, __doc__))

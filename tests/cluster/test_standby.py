@@ -223,6 +223,60 @@ def test_a_fenced_cluster_keeps_its_own_writes_until_it_is_demoted():
     wait_until_in_step(second)
 
 
+def test_a_demoted_shard_accepts_a_source_shard_with_far_fewer_keys():
+    first = source_cluster(2)
+    second = standby_of(first, 2)
+    for server in second:
+        shut_down(server)
+    load_keys(first.addresses, KEYS // 5, name="only")
+    for server in first:
+        shut_down(server)
+    second.start()
+    wait_until(lambda: command_takeover(second[0], "FORCE").startswith("OK"), "FORCE", 60)
+    second[0].call("FLUSHALL")
+    load_keys(second.addresses, KEYS // 5, name="later")
+    first.start()
+    demote(first, second)
+    wait_until_in_step(first)
+
+
+def test_a_demoted_cluster_that_is_ready_can_be_promoted_after_a_restart():
+    first = source_cluster(1)
+    second = standby_of(first, 1)
+    equal(command_takeover(second[0]), "OK", "the takeover")
+    second[0].stop()
+    demote(first, second)
+    shut_down(first[0])
+    second[0].cont()
+    first.start()
+    wait_until(lambda: follow(first[0])["state"] == "ready", "it is ready", every_s=0.01)
+    second[0].stop()
+    first[0].call("SAVE")
+    first.kill()
+    first.start()
+    wait_until(lambda: command_takeover(first[0], "FORCE").startswith("OK"), "FORCE", 30)
+    equal(missing_keys(first.addresses, first.keys), [], "keys that are lost")
+
+
+def test_a_takeover_right_after_a_restart_says_ok_only_if_it_has_taken_over():
+    first = source_cluster(1, replicas=2)
+    first.wait_replicated()
+    second = standby_of(first, 1)
+    first[0].runs_longer_than(6, "all three have saved their gossip, which lists the slots")
+    equal(command_takeover(second[0]), "OK", "the takeover")
+    demote(first, second)
+    wait_until_in_step(first)
+    for server in first:
+        server.call("SAVE")
+        server.config["swim.follow"] = list_of(second)
+    first.kill()
+    second.kill()
+    first.start()
+    reply = wait_until(lambda: (said := command_takeover(first[0], "FORCE")).startswith("OK") and said, "FORCE", 60)
+    check(reply.startswith("OK, but"), f"the reply names the possible loss: {reply}")
+    equal(missing_keys(first.addresses, first.keys), [], "keys that are lost")
+
+
 def test_a_forced_failback_right_after_a_restart_serves_and_fences_the_former_standby():
     first, second = exchanged_roles(2)
     for server in (*second, *first):

@@ -79,19 +79,25 @@ Reply reply_of(const Coordinator::Outcome& outcome) {
   return warnings.empty() ? Reply::ok() : Reply{Reply::Simple{"OK, but " + warnings}};
 }
 
+Reply reply_after_cutover(const Machine& m) {
+  if (m.settings.slots && unserved_slots(m).all())
+    return Reply::error("ERR this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE");
+  return m.leased() ? Reply::ok()
+                    : Reply::error("ERR the shard of this server has no majority: see SWIM.STATUS");
+}
+
 void takeover_command(Machine& m, const Invocation& call, bool force) {
   constexpr Duration timeout = seconds(20);
-  if (m.cutover->is_complete) {
-    const bool was_replaced = m.settings.slots && unserved_slots(m).all();
-    return m.reply(
-        call.ticket,
-        was_replaced
-            ? Reply::error("ERR this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE")
-            : Reply::ok());
-  }
   auto again = [force, has_begun = false](Machine& machine, const Invocation& kept, bool late) mutable {
     auto& running = machine.cutover->coordinator;
-    if (!has_begun && may_list_former_slots(machine) && !late) return false;
+    // Until a restarted server sees its log, its saved gossip may list slots that it has lost since.
+    const bool is_unsure =
+        may_list_former_slots(machine) || (!machine.leased() && !unserved_slots(machine).all());
+    if (!has_begun && is_unsure && !late) return false;
+    if (!has_begun && machine.cutover->is_complete) {
+      machine.reply(kept.ticket, reply_after_cutover(machine));
+      return true;
+    }
     if (!std::exchange(has_begun, true) && (!running || running->outcome() != nullptr)) {
       running.emplace(new_id(machine), force, machine.now);
       machine.wake_at(machine.now);
@@ -208,7 +214,11 @@ void follow_command(Machine& m, const Invocation& call) {
   if ((takes_over || demotes) && !call.caller.can_block)
     return refuse("ERR this takes a moment, which a transaction and a script cannot wait");
   if (demotes) return cutover::demote_command(m, call);
-  if (cutover::source_servers(m).empty()) return refuse("ERR swim.follow names no other cluster");
+  if (cutover::source_servers(m).empty())
+    return refuse(m.leased()
+                      ? "ERR swim.follow names no other cluster"
+                      : "ERR swim.follow names no other cluster, and a demotion is not known until this "
+                        "shard has a majority. If that is lost, set swim.follow and restart this server");
   if (m.cutover->was_ended) return refuse("ERR this server follows nobody any more: SWIM.FOLLOW END");
   if (is("end")) return m.reply(call.ticket, cutover::end_command(m));
   if (is("resync")) return m.reply(call.ticket, cutover::resync_command(m));

@@ -85,6 +85,14 @@ void step_lag_meter(Machine& m) {
        });
 }
 
+// The topology may still have the history from before the sync, because a primary gets a new one with its first replica.
+bool replicates(const Machine& m, const source::Shard& shard) {
+  const auto* order = std::get_if<Follow>(&m.engine.last_role);
+  const bool has_synced =
+      order != nullptr && ServerAddress{order->host, order->port} == shard.primary && m.copy.is_current();
+  return m.engine.report.link_up && (has_synced || shard.continues(m.engine.report.history));
+}
+
 // With this record the shard can be promoted after a restart, even if the source is gone by then.
 void record_source(Machine& m) {
   auto& s = *m.cutover;
@@ -93,7 +101,7 @@ void record_source(Machine& m) {
   if (!is_follower(m) || !leads_shard(m) || !s.takeover.machine.is_idle() || source_is_this_cluster(m))
     return;
   if (shard == nullptr) return;
-  const bool is_in_step = shard->continues(m.engine.report.history) && m.engine.report.link_up;
+  const bool is_in_step = replicates(m, *shard);
   if (!is_in_step && why_source_is_refused(m).empty()) return;
   SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, s.demoted_to, has_rejected_writes(m),
                       refused_history(m)};
@@ -152,7 +160,8 @@ bool demote(Machine& m, const std::vector<ServerAddress>& servers) {
   const auto* logged = source_record(m);
   const auto* cutover = cutover_record(m);
   s.was_ended = false;
-  if (logged != nullptr && logged->servers == servers && cutover == nullptr) return true;
+  if (logged != nullptr && logged->servers == servers && !logged->has_served && cutover == nullptr)
+    return true;
   if (!m.log.slots().owns_any()) cut_lingering_short(m);
   const bool has_slots = m.log.slots().owns_any() || !unserved_slots(m).all();
   if (has_slots || !leads_shard(m) || !s.takeover.machine.is_idle() || !next_may_go(m, s.record_write))
@@ -161,7 +170,9 @@ bool demote(Machine& m, const std::vector<ServerAddress>& servers) {
                                  source::addresses_text(servers) + ", whose data will replace its own");
   contract::Batch batch{record_write(m, SourceRecord::key, record_text(SourceRecord{std::nullopt, servers}))};
   if (cutover != nullptr) batch.push_back(record_write(m, CutoverRecord::key, std::nullopt));
-  s.record_write = write_log(m, std::move(batch));
+  s.record_write = write_log(m, std::move(batch), [](Machine& machine, const contract::Completed& done) {
+    if (done.outcome == contract::Outcome::ok) machine.cutover->safeguards = {};
+  });
   return false;
 }
 

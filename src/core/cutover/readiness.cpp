@@ -122,6 +122,8 @@ Readiness assess(const Machine& m, const Reports& reports) {
     result.missing.emplace_back("this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE");
   }
   if (m.cutover->is_complete) return result;
+  if (may_list_former_slots(m))
+    result.missing.emplace_back("this server has just started, and still lists the slots that it had before");
   for (const auto& [node, report] : reports) {
     for (const auto& note : report.notes) result.notes.push_back(member_address(m, node) + ": " + note);
   }

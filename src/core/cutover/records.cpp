@@ -58,16 +58,6 @@ std::string_view field_of(std::string_view fields, std::string_view name) {
   return {};
 }
 
-std::optional<SlotSet> parse_slot_list(std::string_view text) {
-  SlotSet slots;
-  for (const auto part : split(text, ',')) {
-    const auto range = parse_range(part);
-    if (!range) return std::nullopt;
-    add_range(slots, *range);
-  }
-  return slots.any() ? std::optional(slots) : std::nullopt;
-}
-
 std::string followed_fields(const FollowedShard& followed) {
   return " primary=" + followed.primary.text() + " slots=" + slots_text(followed.slots, slot_count);
 }

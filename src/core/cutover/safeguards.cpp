@@ -23,12 +23,21 @@ bool was_running_at_last_write(const Machine& m, const source::Shard& shard) {
   return shard.uptime_s > (*age_ms + since_start_ms) / 1'000 + 1;  // The server rounds its uptime up or down.
 }
 
+// A shard that has just been demoted may have had other slots than its new source, so it is compared with the whole cluster.
+std::uint64_t keys_to_compare(const Machine& m, const source::Shard& shard) {
+  const auto* record = source_record(m);
+  if (record == nullptr || record->servers.empty() || record->followed) return shard.keys;
+  std::uint64_t keys = 0;
+  for (const auto& one : topology(m)->shards) keys += one.keys;
+  return keys;
+}
+
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones.
 // Or this shard has taken writes of its own.
 bool would_lose_data(const Machine& m, const source::Shard& shard) {
   const auto& own = m.engine.report;
   return shard.answers && own.keys > 0 && !shard.includes(own.history, own.offset) &&
-         ((shard.keys * 2 < own.keys && !was_running_at_last_write(m, shard)) ||
+         ((keys_to_compare(m, shard) * 2 < own.keys && !was_running_at_last_write(m, shard)) ||
           (shard.continues(refused_history(m)) && VSWIM_RULE(cutover_refusal_lasts)) || has_served(m));
 }
 
@@ -39,10 +48,8 @@ bool source_is_sound(Machine& m) {
   const auto* shard = followed_shard(m);
   if (shard == nullptr || !shard->answers || topology(m)->read_at <= s.safeguards.linked_at) return false;
   const auto refusal = why_source_is_refused(m);
-  if (!refusal.empty()) {
-    s.safeguards.refused_history = shard->history;
-    warn_once(m, refusal);
-  }
+  if (!refusal.empty() && std::exchange(s.safeguards.refused_history, shard->history) != shard->history)
+    m.note(NoteLevel::warning, refusal);
   return refusal.empty();
 }
 

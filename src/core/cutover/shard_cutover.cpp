@@ -152,8 +152,13 @@ ShardCutover::Next ShardCutover::advance(const Prepared& phase, const Input& in,
 }
 
 ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, Output& out) {
-  const auto response = call(
-      {{"CLIENT", "PAUSE", pause_ms, "WRITE"}, read_nodes, read_info, try_deletion, try_config_set}, out);
+  const auto response = call({{"CLIENT", "PAUSE", pause_ms, "WRITE"},
+                              read_nodes,
+                              read_info,
+                              try_deletion,
+                              try_config_set,
+                              {"CLUSTER", "GETSLOTMIGRATIONS"}},
+                             out);
   if (!response) return std::nullopt;
   if (response->replies.empty() && order_.forced_slots) return claim_without_source();
   if (!response->error.empty()) return fail(response->error, Releasing{});
@@ -165,7 +170,9 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
   const bool were_deleted = state->slots.none() && (state->slots_of_others & slots).none();
   if (were_deleted && !in.cluster_has_slots && !order_.forced_slots)
     return fail("it has no slots any more, so another standby may have taken over", Releasing{});
-  if (!state->is_standalone && !were_deleted && (state->has_open_slots || state->slots != slots))
+  // A migration of a source with the module goes on during the pause.
+  const bool is_migrating = state->has_open_slots || source::lists_open_migration(response->replies.back());
+  if (!state->is_standalone && !were_deleted && (is_migrating || state->slots != slots))
     return fail("its slots are being moved", Releasing{});
   return CatchingUp{{phase.since, {state->is_standalone, state->runs_module}, *state->position}};
 }

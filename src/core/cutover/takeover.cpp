@@ -70,6 +70,11 @@ void add_follower_state(const Machine& m, const FollowedShard& followed, Report&
   if (s.takeover.machine.is_idle()) {
     const auto refusal = why_source_is_refused(m);
     report.loss = refusal.empty() ? configuration_obstacle(m) : refusal;
+    // Without that record it could not take over after a restart.
+    if (report.loss.empty() && report.is_linked &&
+        (source_record(m) == nullptr || !source_record(m)->followed))
+      report.loss =
+          "the follower of " + report.primary + " has not yet recorded its source in its shard's log";
   }
   if (report.error.empty() && (report.loss.empty() || has_rejected_writes(m)))
     report.error = error_of_copy(m, report.primary);
@@ -140,10 +145,7 @@ void send_to_source(Machine& m, ServerCommands commands) {
 contract::Batch claim_of(const Machine& m, SlotSet slots) {
   for (const Slot slot : slot_list(slots))
     slots[slot] = m.owner_of(slot).value_or(m.view.own_shard()) == m.view.own_shard();
-  return slot_batch(m, slots, [&](Slot slot, const SlotEntry& entry) {
-    if (state_owns(entry.state)) return entry;
-    return SlotEntry{SlotState::active, next_claim(std::max(m.claim_seen(slot), entry.claim)), {}};
-  });
+  return claim_batch(m, slots);
 }
 
 void on_claimed(Machine& m) {

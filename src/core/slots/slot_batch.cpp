@@ -19,6 +19,13 @@ contract::Batch slot_batch(const Machine& m, const SlotSet& touched, const Entry
   return batch;
 }
 
+contract::Batch claim_batch(const Machine& m, const SlotSet& slots) {
+  return slot_batch(m, slots, [&](Slot slot, const SlotEntry& entry) {
+    if (state_owns(entry.state)) return entry;
+    return SlotEntry{SlotState::active, next_claim(std::max(m.claim_seen(slot), entry.claim)), {}};
+  });
+}
+
 SlotSet slots_where(const Machine& m, const SlotSet& among, const std::function<bool(const SlotEntry&)>& is) {
   SlotSet found;
   for (auto slot = among._Find_first(); slot < slot_count; slot = among._Find_next(slot)) {

@@ -77,4 +77,14 @@ std::vector<std::string_view> split(std::string_view text, char separator) {
   return parts;
 }
 
+std::optional<SlotSet> parse_slot_list(std::string_view text) {
+  SlotSet slots;
+  for (const auto part : split(text, ',')) {
+    const auto range = parse_range(part);
+    if (!range) return std::nullopt;
+    add_range(slots, *range);
+  }
+  return slots.any() ? std::optional(slots) : std::nullopt;
+}
+
 }  // namespace vswim::core

@@ -52,6 +52,8 @@ std::vector<SlotRange> runs(const SlotSet& slots);
 SlotSet cuts_of(const SlotSet& slots);
 std::vector<SlotRange> stretches(const SlotSet& cuts, SlotRange within = {0, slot_count - 1});
 void add_range(SlotSet& slots, SlotRange range);
+// Reads what slots_text() has written. An empty list is an error.
+std::optional<SlotSet> parse_slot_list(std::string_view text);
 // At most `ranges_max` ranges, then "...", so that an error text stays readable.
 std::string slots_text(const SlotSet& slots, std::size_t ranges_max);
 std::vector<std::string_view> split(std::string_view text, char separator);

@@ -45,15 +45,6 @@ bool has_atomic_migrations(std::string_view info) {
          parse_number(version.substr(0, version.find('.')), largest).value_or(0) >= first_release;
 }
 
-bool lists_open_migration(const Reply& reply) {
-  const auto* jobs = std::get_if<Reply::Array>(&reply.value);
-  return jobs != nullptr && std::ranges::any_of(*jobs, [](const Reply& job) {
-           const auto* state = value_of(job, "state");
-           const auto text = state == nullptr ? "success" : reply_text(*state);
-           return text != "success" && text != "failed" && text != "cancelled";
-         });
-}
-
 std::uint64_t subscriber_count(const Reply& reply) {
   const auto entries = entries_of(reply);
   const auto* count = entries.empty() ? nullptr : std::get_if<std::int64_t>(&entries.front().second->value);

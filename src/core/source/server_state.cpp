@@ -177,4 +177,13 @@ std::optional<ServerState> parse_server_state(const Reply& info, const Reply& no
   return state;
 }
 
+bool lists_open_migration(const Reply& reply) {
+  const auto* jobs = std::get_if<Reply::Array>(&reply.value);
+  return jobs != nullptr && std::ranges::any_of(*jobs, [](const Reply& job) {
+           const auto* state = value_of(job, "state");
+           const auto text = state == nullptr ? "success" : reply_text(*state);
+           return text != "success" && text != "failed" && text != "cancelled";
+         });
+}
+
 }  // namespace vswim::core::source

@@ -53,5 +53,7 @@ struct ServerState {
 };
 // The arguments are the replies to INFO replication swim and to CLUSTER NODES.
 std::optional<ServerState> parse_server_state(const Reply& info, const Reply& nodes);
+bool lists_open_migration(
+    const Reply& reply);  // of CLUSTER GETSLOTMIGRATIONS, which older servers do not have
 
 }  // namespace vswim::core::source

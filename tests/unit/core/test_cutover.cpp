@@ -18,7 +18,7 @@ using source_texts::slots;
 struct Primary {
   SlotSet has = slots(0, 99);
   std::uint64_t offset = 500;
-  bool paused = false, dead = false, open = false, forbids = false, plain = false;
+  bool paused = false, dead = false, open = false, migrates = false, forbids = false, plain = false;
   std::string beside;  // another line of its CLUSTER NODES
   std::vector<std::string> heard;
 
@@ -41,6 +41,9 @@ struct Primary {
       } else if (said == "INFO replication") {
         answer.replies.push_back(Reply::bulk(
             "role:master\r\nmaster_replid:h\r\nmaster_repl_offset:" + std::to_string(offset) + "\r\n"));
+      } else if (said == "CLUSTER GETSLOTMIGRATIONS" && migrates) {
+        answer.replies.push_back(
+            Reply{Reply::Array{Reply{Reply::Array{Reply::bulk("state"), Reply::bulk("replicating")}}}});
       } else if (tries) {
         answer.replies.push_back(Reply::error(forbids ? "NOPERM no" : "ERR 1 is greater than 0"));
       } else {
@@ -136,6 +139,10 @@ TEST_CASE("what cannot go on is taken back") {
   }
   SECTION("slots may not be deleted there") {
     f.primary.forbids = true;
+    f.go(Stage::paused);
+  }
+  SECTION("an atomic migration is under way there") {
+    f.primary.migrates = true;
     f.go(Stage::paused);
   }
   SECTION("a slot is being moved there") {

@@ -1,0 +1,216 @@
+#!/usr/bin/python3
+"""The standby fuzzer: two clusters of the module take turns at being each other's standby, while their servers come and go.
+
+A seed draws the deployment, the disturbances, and whether each promotion is orderly or forced by the loss of the serving cluster.
+The operator does what docs/standby.md and the replies say. Clients write to every server of both clusters all the time.
+
+The findings are a crash, a step that never succeeds, and a lost write. An orderly promotion may lose nothing. A forced one may lose
+what no server of the standby had, and what the old cluster has accepted before it could be demoted.
+"""
+import dataclasses
+import json
+import random
+import re
+import sys
+import time
+
+from cutover_fuzzing import TAGS, Writer, acknowledged, check_writes, keys_of, main
+from harness import Cluster, Server, check, check_server_logs
+from lifecycle_operator import attempt, happens, is_primary
+from lifecycle_script import FILES
+from resp import slot_of
+from test_follow import command_takeover, list_of
+from tiers import PRESENT
+
+PROMOTIONS = 3
+DISTURBANCES = ("restart", "restart", "kill", "kill", "restart_all", "fail_over", "move_slot", "disconnect", "repeat_command")
+DISASTERS = ("shutdown", "kill", "freeze")
+STEP_LIMIT_S, SIGNAL_INTERVAL_S = 90, 15
+
+
+@dataclasses.dataclass(frozen=True)
+class Deployment:
+    version: str
+    shards: int
+    sizes: tuple  # the numbers of servers in the two clusters
+    files: str
+
+
+def draw(rng):
+    shards = rng.randint(1, 2)
+    sizes = tuple(rng.randint(shards, shards + 2) for _ in range(2))
+    return Deployment(rng.choice(sorted(PRESENT)), shards, sizes, rng.choice(("dumps", "dumps", "everysec", "always")))
+
+
+def report_of(server):
+    return json.loads(attempt(server, "SWIM.FOLLOW", "JSON") or "{}")
+
+
+def shut_down(servers):
+    """Valkey ignores the signal while it writes its first append-only file, so the signal is repeated."""
+    for _ in range(STEP_LIMIT_S // SIGNAL_INTERVAL_S):
+        for server in filter(Server.alive, servers):
+            server.process.terminate()
+        if happens(lambda: not any(map(Server.alive, servers)), SIGNAL_INTERVAL_S):
+            break
+    for server in servers:
+        server.wait_exit()
+
+
+class Run:
+    def __init__(self, seed):
+        self.rng, self.events = random.Random(seed), []
+        self.deployment = deployment = draw(self.rng)
+        self.serving, self.standby = (Cluster(size, FILES[deployment.files], version=deployment.version)
+                                      for size in deployment.sizes)
+        self.servers = [*self.serving, *self.standby]
+        for server in self.standby:
+            server.config["swim.follow"] = list_of(self.serving)
+        self.writers = [Writer(server) for server in self.servers]
+        self.excused = set()
+
+    def history(self):
+        return self.events
+
+    def note(self, text):
+        if not self.events or self.events[-1].partition(" ")[2] != text:
+            self.events.append(f"{time.strftime('%T')} {text}")
+
+    def insist(self, step, what):
+        if not happens(step, STEP_LIMIT_S):
+            reports = (f"{server}: {attempt(server, 'SWIM.FOLLOW')}" for server in self.servers if not server.stopped)
+            raise AssertionError("\n".join([f"dead end: {what}", *reports]))
+        self.note(what)
+
+    # -- disturbances; none of them loses a write by itself
+
+    def restart(self, server):
+        shut_down([server])
+        server.start()
+
+    def kill(self, server):
+        """A replica of the serving cluster may be in the middle of a failover, so it must not accept writes before it is examined."""
+        if server in self.serving and not is_primary(server):
+            server.call("CLIENT", "PAUSE", 1000, "WRITE")
+        if server in self.standby or not is_primary(server):
+            server.kill()
+            server.start()
+
+    def restart_all(self, server):
+        cluster = self.serving if server in self.serving else self.standby
+        shut_down(cluster)
+        cluster.start()
+
+    def fail_over(self, server):
+        attempt(server, "CLUSTER", "FAILOVER")
+
+    def move_slot(self, _):
+        slot = slot_of(self.rng.choice(TAGS)) + self.rng.choice((0, 0, 1))
+        primaries = [server for server in self.serving if is_primary(server)]
+        for source, target in zip(primaries, reversed(primaries)):
+            if attempt(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", attempt(target, "CLUSTER", "MYID")):
+                return
+
+    def disconnect(self, server):
+        attempt(server, "CLIENT", "KILL", "TYPE", "REPLICA" if is_primary(server) else "MASTER")
+
+    def repeat_command(self, _):
+        """Both are typed at the wrong cluster, where they must change nothing."""
+        server = self.rng.choice(self.serving.servers)
+        if self.rng.random() < 0.5:
+            command_takeover(server)
+        else:
+            check(self.demote(server, self.standby) != "OK", f"{server} has been demoted although its cluster has slots")
+
+    def disturb(self, most):
+        for _ in range(self.rng.randint(0, most)):
+            name, server = self.rng.choice(DISTURBANCES), self.rng.choice(self.servers)
+            self.note(f"{name} ({server})")
+            getattr(self, name)(server)
+            time.sleep(self.rng.choice((0, 0.1, 0.5, 2)))
+
+    # -- the operator's steps
+
+    def is_in_step(self):
+        def is_linked(server):
+            return "master_link_status:up" in (attempt(server, "INFO", "replication") or "")
+
+        return all(is_linked(server) and report_of(server).get("state") == "ready" for server in self.standby)
+
+    def take_over(self, *force):
+        reply = command_takeover(self.rng.choice(self.standby.servers), *force)
+        self.note(f"TAKEOVER {' '.join(force)}: {reply}")
+        if named := re.search(r":(\d+) \(\w+\) has a newer copy", reply):
+            newer = self.standby.by_port(int(named[1]))
+            self.note(f"CLUSTER FAILOVER TAKEOVER ({newer}): {attempt(newer, 'CLUSTER', 'FAILOVER', 'TAKEOVER')}")
+        return reply.startswith("OK")
+
+    def demote(self, server, other):
+        try:
+            return str(server.connect(timeout_s=30).ask("SWIM.FOLLOW", "DEMOTE", list_of(other).strip('"')))
+        except OSError as problem:
+            return str(problem)
+
+    def demote_standby(self):
+        reply = self.demote(self.rng.choice(self.standby.servers), self.serving)
+        self.note(f"DEMOTE: {reply}")
+        return reply == "OK"
+
+    def promote_in_order(self):
+        self.insist(self.take_over, "the standby takes over")
+        self.serving, self.standby = self.standby, self.serving
+
+    def promote_by_force(self):
+        disaster, old = self.rng.choice(DISASTERS), self.serving
+        self.note(f"disaster: {disaster}")
+        if disaster == "shutdown":
+            shut_down(old)
+        elif disaster == "kill":
+            old.kill()
+        else:
+            for server in old:
+                server.stop()
+        self.excused |= set(acknowledged(self.writers)) - keys_of(self.standby)
+        written_before = set(acknowledged(self.writers))
+        if self.rng.random() < 0.3:
+            self.note("the standby restarts")
+            shut_down(self.standby)
+            self.standby.start()
+        self.insist(lambda: self.take_over("FORCE"), "the standby takes over by force")
+        self.serving, self.standby = self.standby, old
+        for server in old:
+            server.cont() if server.stopped else server.start()
+        return written_before
+
+    def promote(self):
+        is_forced = self.rng.random() < 0.5
+        written_before = self.promote_by_force() if is_forced else self.promote_in_order()
+        self.disturb(2)
+        self.insist(self.demote_standby, "the old cluster is demoted")
+        if is_forced:
+            self.excused |= set(acknowledged(writer for writer in self.writers if writer.server in self.standby)) - written_before
+        self.disturb(1)
+
+    def check_writes(self):
+        check_writes({key: at for key, at in acknowledged(self.writers).items() if key not in self.excused}, self.serving)
+
+    def play(self):
+        shards = self.deployment.shards
+        self.serving.start()
+        self.serving.create_small(self.serving[:shards], [(one, self.serving[i % shards])
+                                                          for i, one in enumerate(self.serving[shards:])])
+        self.standby.start()
+        for writer in self.writers:
+            writer.start()
+        for _ in range(PROMOTIONS):
+            self.insist(self.is_in_step, "the standby is in step")
+            self.disturb(3)
+            self.promote()
+            self.check_writes()
+        self.insist(self.is_in_step, "the standby is in step")
+        self.check_writes()
+        check_server_logs()
+
+
+if __name__ == "__main__":
+    sys.exit(main(Run, __doc__))
