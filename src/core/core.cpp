@@ -63,6 +63,7 @@ void rebuild(Machine& m) {
   m.table.waiting_keys.clear();
   if (const auto* keys = waiting_keys(m)) m.table.waiting_keys = {keys->begin(), keys->end()};
   m.table.writes_held = writes_held(m);
+  m.table.admits_replicas = m.failing_disk.admits_replicas;
   m.table.flushes_wait = flushes_wait(m);
   m.table.arriving = arriving(m);
   m.table.handed_over = m.end.phase != EndState::Phase::idle && m.is_replica_role();

@@ -39,10 +39,11 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool require_full_coverage = true;
   bool allow_reads_when_down = false;
   bool replica_no_failover = false;
-  std::uint32_t priority = 100;         // replica-priority, in a set
-  bool is_announced = true;             // replica-announced
-  std::uint64_t replicas_needed = 0;    // With fewer, the primary refuses writes.
-  bool serve_without_majority = false;  // failover/proc_substitute.cpp
+  std::uint32_t priority = 100;           // replica-priority, in a set
+  bool is_announced = true;               // replica-announced
+  std::uint64_t replicas_needed = 0;      // With fewer, the primary refuses writes.
+  std::uint64_t confirming_replicas = 0;  // So many of those must be able to take over.
+  bool serve_without_majority = false;    // failover/proc_substitute.cpp
   std::int64_t replica_validity_factor = 10;
   bool allow_replica_migration = true;      // this node may go to another shard by itself
   std::int64_t migration_barrier = 1;       // good replicas that a primary keeps when one leaves it by itself
@@ -67,6 +68,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool arbiter = false;               // it never takes data
   bool takes_wishes = false;          // for a planned failover, from other nodes
   std::size_t seeds = 0;  // so many servers are named; `unknown_seeds` until their names have been looked up
+  bool is_no_seed = false;  // There are seeds, and this server is not known to be among them.
   static constexpr std::size_t unknown_seeds = SIZE_MAX;
   std::uint16_t sentinel_port = 0, announce_sentinel_port = 0;  // only told to the others
   std::vector<std::string> warnings;                            // about the configuration, for SWIM.STATUS

@@ -166,11 +166,10 @@ struct Machine : ShardLife {
   Instant bootstrap_at{};                                  // proc_failover.cpp
   OwnMoveState own_move;                                   // proc_own_move.cpp
   const std::unique_ptr<cutover::State> cutover;           // cutover/
-  SlotSet taken_slots;              // proc_takeover.cpp: on the way into a shard of this node's own
-  Takeovers takeovers;              // proc_takeover.cpp, proc_substitute.cpp
-  std::uint64_t dropped_bytes = 0;  // discarded_writes.cpp
-  bool copy_left = false;           // core.cpp: of the shard whose replica it was: RESET drops the keys
-  WitnessAdvice witness_advice;     // witness_advice.cpp
+  Takeovers takeovers;                                     // proc_takeover.cpp, proc_substitute.cpp
+  std::uint64_t dropped_bytes = 0;                         // discarded_writes.cpp
+  bool copy_left = false;        // core.cpp: of the shard whose replica it was: RESET drops the keys
+  WitnessAdvice witness_advice;  // witness_advice.cpp
 
   // ---- slots on their way ----
   SlotJobs slot_jobs;              // slot_jobs.cpp
@@ -352,6 +351,7 @@ void step_hand_over(Machine& m);
 
 // ---- proc_failing_disk.cpp ----
 bool lacks_room(const Machine& m);
+bool lacks_link(const Machine& m);  // This replica has had none to a primary for two leases.
 void step_failing_disk(Machine& m);
 
 // ---- proc_manual_failover.cpp ----

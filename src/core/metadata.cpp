@@ -34,6 +34,8 @@ constexpr Mark marks[] = {{"flags", "nofailover", &NodeInfo::no_failover},
                           {"functions", "yes", &NodeInfo::brings_functions},
                           {"announced", "no", &NodeInfo::unannounced},
                           {"saves", "no", &NodeInfo::lacks_room},
+                          {"linked", "no", &NodeInfo::lacks_link},
+                          {"seed", "no", &NodeInfo::is_no_seed},
                           {"resumed", "yes", &NodeInfo::resumed},
                           {"loads", "files", &NodeInfo::loads_files}};
 

@@ -40,6 +40,8 @@ struct NodeInfo {
   bool takes_strings = false;  // as they are, beside dumps, when slots move (MovedKey)
   bool unannounced = false;    // The Sentinel port does not list it among the replicas.
   bool lacks_room = false;     // It would refuse writes as a primary, because its disk or its memory is full.
+  bool lacks_link = false;     // It is a replica, and has had no link to a primary for some seconds.
+  bool is_no_seed = false;     // This server of a set has swim.seeds, and is not known to be among them.
   bool deaf = false;           // no datagrams come to its bus port
   bool takes_wishes = false;   // it knows FailoverWish
   bool compares_versions = false;  // It understands the DataVersion in messages.

@@ -129,6 +129,11 @@ void follow(Machine& m, const NodeId& primary) {
   order(m, Follow{primary, endpoint.ip, port});
 }
 
+void tell_ancestry(Machine& m, const ShardId& shard) {
+  const auto& owner = m.copy.owner();
+  m.copy.on_ancestry(owner && m.takeovers.lineage.descends_from(shard, *owner));
+}
+
 // A primary of another cluster, until that one's slots are here.
 void follow_source(Machine& m, const ServerAddress& primary) {
   const auto* last = std::get_if<Follow>(&m.engine.last_role);
@@ -221,13 +226,15 @@ void on_report(Machine& m, const EngineReport& report) {
   const bool is_stuck = report.offset == e.report.offset && is_behind_primary(m, report);
   e.stuck_since = is_stuck ? std::min(e.stuck_since, m.now) : Instant::never();
   e.report = report;
-  m.copy.on_report(
-      report, report.loaded_of && m.takeovers.lineage.descends_from(m.view.own_shard(), *report.loaded_of));
+  m.copy.on_report(report);
+  tell_ancestry(m, m.view.own_shard());
+  const bool lacked_link = lacks_link(m);
   e.reported_at = m.now;
   ++e.reports;
   e.known = true;
   const bool link_lost = report.is_replica && !report.link_up;
   e.link_lost_at = link_lost ? std::optional(e.link_lost_at.value_or(m.now)) : std::nullopt;
+  m.unpublished |= lacks_link(m) != lacked_link;
   // Who has just stepped down never had a link that it could have lost: the server does not count its time.
   if (m.copy.is_behind() && link_lost && report.down_since_ms == 0)
     e.report.down_since_ms = static_cast<std::uint64_t>((m.now - e.last_role_at).ms());
@@ -236,10 +243,16 @@ void on_report(Machine& m, const EngineReport& report) {
   advise_rank(m);  // who may stand since a moment ago need not wait behind all others
 }
 
+bool lacks_link(const Machine& m) {
+  const auto& lost_at = m.engine.link_lost_at;
+  return lost_at && m.engine.reported_at > *lost_at + m.settings.lease_ttl * 2;
+}
+
 // What there is is the former shard's from now on.
 void leave_shard(Machine& m, const ShardId& next) {
   auto& e = m.engine;
   m.copy.on_shard(next);
+  tell_ancestry(m, next);
   if (next == m.view.own_shard()) return;
   e.told.reset();
   if (!std::holds_alternative<Follow>(e.last_role)) return;

@@ -5,6 +5,7 @@
 
 #include "base/mutation.hpp"
 #include "core/failover/standing.hpp"
+#include "core/formation/word.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/set/set.hpp"
@@ -67,6 +68,8 @@ std::map<std::string, std::string> desired_registers(const Machine& m) {
     if (info.brought.known()) info.brought_from = m.engine.report.loaded_of.value_or(ShardId{});
   }
   info.lacks_room = lacks_room(m);
+  info.lacks_link = lacks_link(m);
+  info.is_no_seed = m.table.slotless && m.settings.is_no_seed;
   info.loaded_reign = standing_reign(m);
   info.compares_versions = true;
   info.loads_files = m.engine.report.loading;
@@ -117,8 +120,13 @@ void publish_registers(Machine& m) {
   const auto founding = founding_key(m.view.own_shard());
   if (const auto* text = m.primary_here ? m.view.global().value(founding) : nullptr)
     batch.push_back({founding, *text, m.view.global().revision(founding)});
-  m.published = write_gossip(m, contract::Scope::global, std::move(batch),
-                             [](Machine& machine, const auto&) { machine.unpublished = true; });
+  // If all servers crashed before that was saved, none would know afterwards that this shard has slots.
+  const auto is_first_of_slots = [](const contract::Write& write) {
+    return !write.expected && tells_of_slots(write.key);
+  };
+  const bool saves_at_once = std::ranges::any_of(batch, is_first_of_slots);
+  m.published = order(m, contract::UpdateGossip{{}, contract::Scope::global, std::move(batch), saves_at_once},
+                      [](Machine& machine, const auto&) { machine.unpublished = true; });
 }
 
 void reply_when_published(Machine& m, CommandTicket client) {

@@ -123,7 +123,7 @@ void Host::role_changed() {
 
 void Host::modules_changed() {
   renew_commands(api_, ctx_, commands_);
-  settings_.set_unsafe_modules(modules_unsafe_to_migrate(api_, ctx_, commands_));
+  settings_.set_modules(other_modules(api_, ctx_, commands_));
   settings_wanted_ = true;
   if (!api_.IsModuleNameBusy("search") || std::exchange(warned_of_search_, true)) return;
   log_.warning(

@@ -118,6 +118,15 @@ constexpr SpecialCommand special_commands[] = {
      .ours = asks_for_histograms,
      .answer = answer_histograms},
 
+    // ---- what a replica sends first: it gives up if that is answered with MISCONF ----
+    {.kind = Special::ping,
+     .names = {"ping"},
+     .ours = [](const core::RoutingTable& table,
+                const Arguments& arguments) { return table.admits_replicas && arguments.count == 1; },
+     .answer = [](Host& host, Ctx* ctx, const Words&,
+                  bool) { host.api().ReplyWithSimpleString(ctx, "PONG"); },
+     .counted = true},
+
     // ---- in one data set only ----
     {.kind = Special::role, .names = {"role"}, .answer = answer_role},
 };

@@ -51,7 +51,7 @@ Driver::Driver(asio::io_context& context, const NodeSettings& settings, Mailbox&
       listener_(
           context, {}, [this](const Address& from, std::string_view frame) { return on_frame(from, frame); },
           [this](const Address& from, seal::Refusal why) { refused(from, why); }),
-      seeds_(settings.seeds),
+      seeds_(settings.seeds, settings.bus_port, settings.provider.advertised),
       timer_(context),
       flush_timer_(context) {}
 
@@ -381,7 +381,8 @@ void Driver::look_for_seeds(Instant now) {
   }
   // Members remembered from before a restart may all have moved and still look alive, or suspect for ever:
   // the seeds are asked at every start, whoever is known.
-  if (now >= last_seed_try_ + (hears_all_ ? seed_interval_joined : seed_interval)) {
+  if (now >= last_seed_try_ +
+                 (hears_all_ && !seeds_.lookup().omits_this_server ? seed_interval_joined : seed_interval)) {
     last_seed_try_ = now;
     seeds_.start();
   }

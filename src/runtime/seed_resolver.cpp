@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "runtime/sockaddr.hpp"
+#include "runtime/state_file.hpp"
 
 namespace vswim::runtime {
 
@@ -34,11 +35,19 @@ std::string resolve_name(const std::string& name, std::uint16_t port, std::vecto
   return {};
 }
 
+bool is_of_this_machine(Address address) {
+  address.port = 0;
+  const auto kernel = to_kernel(address);
+  const FileDescriptor probe(::socket(kernel.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  return ::bind(probe.get(), reinterpret_cast<const sockaddr*>(&kernel.storage), kernel.size_bytes) == 0;
+}
+
 }  // namespace
 
 SeedResolver::Found SeedResolver::resolve_all(const Seeds& seeds) {
   Found result;
-  auto& [servers, failures] = result.lookup;
+  auto& servers = result.lookup.servers;
+  auto& failures = result.lookup.failures;
   std::set<Address> all, counted;
   for (const auto& [host, port] : seeds) {
     std::vector<Address> found;
@@ -58,9 +67,15 @@ SeedResolver::Found SeedResolver::resolve_all(const Seeds& seeds) {
   return result;
 }
 
-SeedResolver::SeedResolver(Seeds seeds) : seeds_(std::move(seeds)) {
+SeedResolver::SeedResolver(Seeds seeds, std::uint16_t bus_port, const Address& announced)
+    : seeds_(std::move(seeds)), bus_port_(bus_port), announced_(announced) {
   names_ = std::any_of(seeds_.begin(), seeds_.end(),
                        [](const auto& seed) { return !Address::parse(seed.first, seed.second); });
+}
+
+bool SeedResolver::is_own(const Address& seed) const {
+  return seed == announced_ ||
+         ((seed.port == bus_port_ || seed.port == announced_.port) && is_of_this_machine(seed));
 }
 
 void SeedResolver::start() {
@@ -82,6 +97,9 @@ std::optional<std::vector<Address>> SeedResolver::poll() {
   if (!ready_) return std::nullopt;
   auto found = *std::exchange(ready_, std::nullopt);
   lookup_ = std::move(found.lookup);
+  lookup_.omits_this_server =
+      lookup_.failures.empty() &&
+      std::ranges::none_of(found.addresses, [&](const Address& seed) { return is_own(seed); });
   return std::move(found.addresses);
 }
 

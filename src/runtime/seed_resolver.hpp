@@ -19,7 +19,8 @@ class SeedResolver {
  public:
   using Seeds = std::vector<std::pair<std::string, std::uint16_t>>;
 
-  explicit SeedResolver(Seeds seeds);
+  // `announced` may lack its IP address.
+  SeedResolver(Seeds seeds, std::uint16_t bus_port, const Address& announced);
 
   bool has_seeds() const { return !seeds_.empty(); }
   void start();  // nothing happens when a run is under way
@@ -37,7 +38,11 @@ class SeedResolver {
   };
   static Found resolve_all(const Seeds& seeds);
 
+  bool is_own(const Address& seed) const;
+
   Seeds seeds_;
+  std::uint16_t bus_port_;
+  Address announced_;
   bool names_ = false;
   std::optional<Found> ready_;
   std::optional<std::future<Found>> running_;

@@ -125,7 +125,8 @@ std::optional<NodeId> Knowledge::best_of(const std::vector<Instance>& replicas) 
   const auto merit = [&](const Instance& replica) {
     const auto offset = view_.offset(replica.id);
     const bool in_sync = seat_ && log_.in_sync() && log_.in_sync()->value.nodes.contains(replica.id);
-    return std::tuple(in_sync, offset && offset->may_stand, -std::int64_t{view_.info(replica.id)->rank()},
+    const auto& info = *view_.info(replica.id);
+    return std::tuple(in_sync, offset && offset->may_stand, !info.lacks_link, -std::int64_t{info.rank()},
                       replica.offset);
   };
   const Instance* best = nullptr;

@@ -3,9 +3,10 @@
 
 A seed draws a script (lifecycle_script.py) and a server version. lifecycle_oracle.py says which losses of data are findings.
 Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, an outage after
-SWIM.STATUS has said that any server may fail, a status that stays OK beside an impaired replica, a failover that a permitted script
-has caused, and a slot that stays unserved although every server is back with its disk. If a disk was lost, the commands that
-SWIM.STATUS prints have to end the outage. The timing of real servers never repeats, so a script may not fail every time.
+SWIM.STATUS has said that any server may fail, a status that stays OK beside an impaired replica, a failover during a permitted
+script, a primary that cannot save and does not hand over, and a slot that stays unserved although every server is back with its
+disk. If a disk was lost, the commands that SWIM.STATUS prints have to end the outage. The timing of real servers never repeats,
+so a script may not fail every time.
 """
 import argparse
 import contextlib
@@ -151,7 +152,7 @@ class Run:
                 client.read()
         except OSError:
             if now() > began + SLOW_SCRIPT_S / 2:
-                self.findings.append(Finding("needless_failover", f"a script below busy-reply-threshold has deposed {server}", []))
+                self.findings.append(Finding("needless_failover", f"a permitted script has deposed {server}", []))
 
     def impairs(self, name, server):
         lacks_room = name == "fill_disk" and server in self.operator.disks.full and self.script.deployment.files != "none"
@@ -164,6 +165,23 @@ class Run:
 
         if not happens(is_noticed, RECOVERY_LIMIT_S):
             self.findings.append(Finding("hidden_risk", f"the status is still OK after {name} at the replica {server}", []))
+
+    def expect_handover(self):
+        """The primary of a set hands over if only its disk has failed, whether or not a replica is connected at that time."""
+        operator, deployment = self.operator, self.script.deployment
+        is_slow = self.script.has("slow_saves") or self.script.has("slow_loads")
+        if deployment.shards or deployment.confirmed == "yes" or is_slow or len(operator.disks.failed) != 1:
+            return
+        (failed,) = operator.disks.failed
+        others = [server for server in operator.servers if server is not failed and server not in operator.arbiters]
+
+        def is_stuck():
+            can_log_in = any((attempt(server, "CONFIG", "GET", "masterauth") or [None])[-1] == "" for server in others)
+            refuses = "MISCONF" in self.status() and is_primary(failed)
+            return operator.running() == operator.servers and can_log_in and refuses
+
+        if not happens(lambda: not is_stuck(), RECOVERY_LIMIT_S):
+            self.findings.append(Finding("no_handover", f"{failed} cannot save, and stays the primary:\n{self.status()}", []))
 
     def perform_if_ok(self, name, *arguments):
         """Returns whether the action was performed and survived."""
@@ -204,6 +222,7 @@ class Run:
             wait_until(lambda: all(done(s.operations, "add") for s in self.clients.subjects), "the first writes", 60)
             for action in self.script.actions:
                 self.perform(*action)
+            self.expect_handover()
             self.perform("repair")
             served = self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S)
             self.watch(1)

@@ -26,7 +26,7 @@ def can_mount():
 
 
 class Disks:
-    """The disks of all servers. Only if `small` is set, and mounts are allowed, does each one get a file system that can fill up."""
+    """The disks of all servers. If `small` is set and mounts are allowed, each gets a file system that can fill up."""
 
     def __init__(self, small):
         self.are_small, self.mounts = small and can_mount(), {}

@@ -105,10 +105,11 @@ class Operator:
         """Servers learn of them at their next start. A single seed stays the same server until that one is removed."""
         if self.seed not in self.servers:
             self.seed = self.servers[-1 if self.deployment.seeds == "last" else 0]
-        seeds = self.servers if self.deployment.seeds == "all" else [self.seed]
+        with_data = [server for server in self.servers if server not in self.arbiters]
+        seeds = {"all": self.servers, "data": with_data}.get(self.deployment.seeds, [self.seed])
         for server in self.servers:
             server.config["swim.seeds"] = ",".join(f"{s.host}:{s.port}" for s in seeds)
-        self.clients.use([server.address for server in self.servers if server not in self.arbiters])
+        self.clients.use([server.address for server in with_data])
 
     def running(self):
         return [server for server in self.servers if server.alive()]

@@ -9,6 +9,7 @@ The first line describes the deployment, and each further line is an action of l
 The first line may also have these settings:
 
   seeds=first              all servers name only the first one (the arbiter, if there is one); also `last`; the default is `all`
+  seeds=data               they name all servers but the arbiter
   announce=replica-port    each server has a replica-announce-port of its own; ANNOUNCED lists the other kinds
 """
 import dataclasses
@@ -21,7 +22,7 @@ FILES = {
     "always": {"appendonly": "yes", "appendfsync": "always"},
 }
 MIXED = ("dumps", "always")  # With files=mixed the servers take turns.
-SEEDS = ("all", "first", "last")
+SEEDS = ("all", "data", "first", "last")
 ANNOUNCED = ("replica-ip", "replica-port", "cluster-ip", "cluster-port", "cluster-hostname")
 SERVERS_MAX = 7
 SLOW_SCRIPT_S, STALL_LIMIT_MS = 4, 1000
@@ -33,7 +34,8 @@ WITH_TARGET = {
     "erase": 1, "break_link": 1, "slow_loads": 1, "toggle_aof": 1, "short_backlog": 0.5, "prefer": 0.5, "replace": 1,
     "stop_if_ok": 1, "lose_if_ok": 1, "replace_if_ok": 2, "fail_disk": 3, "fail_disk_if_ok": 1,
     "stop_now": 1, "stop_now_if_ok": 1, "power_failure": 2, "partial_power_cycle": 3,
-    "fill_disk": 2, "fill_disk_if_ok": 1, "stale_password": 1, "stale_password_if_ok": 1, "slow_script": 1, "slow_script_if_ok": 0.5,
+    "fill_disk": 2, "fill_disk_if_ok": 1, "stale_password": 1, "stale_password_if_ok": 1,
+    "slow_script": 1, "slow_script_if_ok": 0.5,
 }  # fmt: skip
 IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must not cause an outage.
 WITH_NUMBER = {"start": 6, "migrate": 3, "mend_disk": 2}

@@ -67,6 +67,16 @@ PINNED = {
         mend_disk 0
         fail_disk_if_ok replica 0
         power_cycle""",
+    "failed_disk_while_the_replica_is_away": """
+        shards=0 replicas=1 arbiters=1 files=dumps seeds=data
+        stop replica 0
+        fail_disk primary 0
+        start_all""",
+    "failed_disk_and_a_preferred_replica_without_a_link": """
+        shards=0 replicas=2 files=dumps
+        prefer replica 0
+        break_link replica 0
+        fail_disk primary 0""",
     "full_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes
         fill_disk_if_ok replica 0

@@ -157,7 +157,8 @@ def test_loaded_before_it_and_at_run_time():
 def test_others_may_have_clients_wait():
     """What this module runs for a client is answered when the other one lets it."""
     late = VERSION >= "9"  # before, a module cannot delay a write's answer
-    with Cluster(3, config={"loadmodule": f"{OTHER} {'late' if late else 'doc'}", "swim.migratable-modules": "late,doc"}) as cluster:
+    name = "late" if late else "doc"
+    with Cluster(3, config={"loadmodule": f"{OTHER} {name}", "swim.migratable-modules": name}) as cluster:
         cluster.start()
         first, second, replica = cluster
         cluster.create_small([first, second], [(replica, first)])

@@ -54,7 +54,7 @@ def test_a_name_with_three_addresses_counts_as_three_seeds():
         with_hosts_file(server, folder / "hosts")
     for server in data.all[:2]:
         server.start()
-    wait_until(lambda: "all 3 servers of swim.seeds see each other, and this one sees 1" in data.all[0].log(), "the set waits")
+    wait_until(lambda: "all 3 servers of swim.seeds see each other, and this one sees 2" in data.all[0].log(), "the set waits")
     data.start()
 
 

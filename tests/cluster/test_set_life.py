@@ -38,7 +38,7 @@ def test_it_forms_around_data_and_is_restored():
         shutil.copy(dump, server.folder)
     empty.start()
     unwanted.start()
-    says(empty, "all 3 servers of swim.seeds see each other, and this one sees 1")
+    says(empty, "all 3 servers of swim.seeds see each other, and this one sees 2")
     wanted.start()
     says(empty, "only one server has keys")
     unwanted.call("FLUSHALL")
@@ -55,6 +55,20 @@ def test_it_forms_around_data_and_is_restored():
     shutil.copy(dump, empty.folder)
     data_set.start()
     wait_until(lambda: all(in_database(s, 5, "GET", "k") == "saved" for s in data_set.servers), "all have the backup")
+
+
+def test_an_arbiter_that_is_no_seed_does_not_stand_in_for_one():
+    data_set = DataSet(servers=2, arbiters=1)
+    (empty, with_data), (arbiter,) = data_set.servers, data_set.arbiters
+    for server in data_set.all:
+        server.config["swim.seeds"] = ",".join(f"{s.host}:{s.port}" for s in data_set.servers)
+    shutil.copy(dump_of_a_plain_server(data_set.folder), with_data.folder)
+    empty.start()
+    arbiter.start()
+    wait_until(lambda: empty.fields("SWIM.CLUSTER", "INFO")["cluster_known_nodes"] == "2", "the two have met")
+    empty.runs_longer_than(2, "they could have formed a set")
+    says(empty, "all 2 servers of swim.seeds see each other")
+    equal(data_set.start().primary(), with_data, "the first primary")
 
 
 def test_one_command_forms_it_and_one_makes_it_a_cluster():

@@ -16,7 +16,7 @@ void DataCopy::enter(State next) {
   VSWIM_ASSERT(!is_intact() || owner_ == shard_, "an intact copy belongs to the server's shard");
 }
 
-void DataCopy::on_report(const EngineReport& report, bool of_ancestor) {
+void DataCopy::on_report(const EngineReport& report) {
   const auto remember = [this] {
     const DataVersion own = version();
     if (is_primary() || !own.known()) return;
@@ -29,7 +29,6 @@ void DataCopy::on_report(const EngineReport& report, bool of_ancestor) {
   const bool was_emptied = has_keys_ && report.keys == 0 && !report.link_up && report.offset <= offset_;
   has_keys_ = report.keys > 0;
   offset_ = std::max<std::uint64_t>(report.offset, 1);  // A replica without a primary reports at least 1.
-  of_ancestor_ = of_ancestor;
   loaded_ = report.loaded;
   live_ = report.version;
   if (is_as_loaded()) owner_ = report.loaded_of;
@@ -41,6 +40,7 @@ void DataCopy::on_report(const EngineReport& report, bool of_ancestor) {
 void DataCopy::on_shard(const ShardId& shard) {
   if (first_shard_.is_nil()) first_shard_ = shard;
   if (shard == shard_) return;
+  if (belongs_to_shard()) before_move_ = version();
   shard_ = shard;
   previous_ = before_sync_ = {};
   if (is_intact()) enter(State::incomplete);
@@ -83,8 +83,8 @@ bool DataCopy::belongs_to_shard() const {
 }
 
 CopyGrade DataCopy::grade() const {
-  // It may be a backup from before the takeover, which is better than nothing.
-  if (is_as_loaded() && of_ancestor_ && has_keys_) return CopyGrade::unverified;
+  // A copy from before the takeover is better than nothing.
+  if (!is_intact() && of_ancestor_ && has_keys_) return CopyGrade::unverified;
   if (!belongs_to_shard()) return CopyGrade::none;
   if (is_intact()) return state_ == State::deposed ? CopyGrade::contested : CopyGrade::replicated;
   const DataVersion own = version();
@@ -100,6 +100,11 @@ DataVersion DataCopy::version() const {
   if (is_as_loaded() && loaded_.known()) return loaded_;
   // A full sync that is interrupted leaves either the old keys or none.
   return has_keys_ ? before_sync_ : DataVersion{};
+}
+
+DataVersion DataCopy::version_in_ancestor() const {
+  if (is_intact() || !of_ancestor_ || !has_keys_) return {};
+  return is_as_loaded() ? loaded_ : before_move_;
 }
 
 }  // namespace vswim::core

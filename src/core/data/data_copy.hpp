@@ -23,8 +23,9 @@ enum class CopyGrade : std::uint8_t {
 
 class DataCopy {
  public:
-  // `of_ancestor`: the files that it has loaded are those of a shard that its own has replaced by a takeover.
-  void on_report(const EngineReport& report, bool of_ancestor = false);
+  void on_report(const EngineReport& report);
+  // Whether the server's shard has replaced owner() by a takeover. It has to be told after each report and change of shard.
+  void on_ancestry(bool of_ancestor) { of_ancestor_ = of_ancestor; }
   void on_shard(const ShardId& shard);  // The server is a member of this shard from now on.
   void on_serving();
   void on_in_sync();
@@ -40,8 +41,10 @@ class DataCopy {
   bool is_current() const { return state_ == State::primary || state_ == State::in_sync; }
   bool is_behind() const { return state_ == State::behind; }
   bool belongs_to_shard() const;
+  const std::optional<ShardId>& owner() const { return owner_; }
   CopyGrade grade() const;
   DataVersion version() const;
+  DataVersion version_in_ancestor() const;  // It is unknown unless the copy is that of an ancestor.
   // Another primary may have served for longer than `limit` before this server heard of it.
   bool was_away(Duration limit) const;
 
@@ -67,6 +70,7 @@ class DataCopy {
   std::optional<ShardId> owner_;  // The shard whose data it is, as far as that is known.
   DataVersion loaded_, live_, previous_;
   DataVersion before_sync_;   // what the server has if the sync that may be running has not removed it
+  DataVersion before_move_;   // what it had in its former shard
   std::uint64_t offset_ = 0;  // of the last report
   bool has_keys_ = false, of_ancestor_ = false;
   Instant informed_until_ = Instant::long_ago();

@@ -96,6 +96,7 @@ struct SubstituteState {
 
 struct FailingDiskState {
   Instant next_wish = Instant::never();  // never: this node is not a primary that cannot save
+  bool admits_replicas = false;          // as in the routing table
   bool noted = false;
 };
 

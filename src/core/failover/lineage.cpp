@@ -4,8 +4,6 @@
 #include <limits>
 #include <tuple>
 
-#include "core/slots/slot_ranges.hpp"
-
 namespace vswim::core {
 
 namespace {
@@ -30,7 +28,9 @@ std::optional<Founding> parse_founding(std::string_view text) {
                   static_cast<std::int64_t>(*since),
                   fields["primary"] == "1",
                   fields["user"] == "1",
-                  parse_version(fields["version"]).value_or(DataVersion{})};
+                  parse_version(fields["version"]).value_or(DataVersion{}),
+                  parse_slot_list(fields["slots"]).value_or(SlotSet{}),
+                  fields["enabled"] == "1"};
 }
 
 }  // namespace
@@ -41,7 +41,9 @@ std::string founding_text(const Founding& founding) {
   return "of=" + founding.of.hex() + " offset=" + std::to_string(founding.offset) +
          " since=" + std::to_string(std::max<std::int64_t>(founding.since_ms, 0)) +
          " primary=" + (founding.was_primary ? "1" : "0") + " user=" + (founding.by_user ? "1" : "0") +
-         (founding.version.known() ? " version=" + version_text(founding.version) : "");
+         (founding.version.known() ? " version=" + version_text(founding.version) : "") +
+         (founding.slots.any() ? " slots=" + slots_text(founding.slots, slot_count) : "") +
+         (founding.is_enabled ? " enabled=1" : "");
 }
 
 void Lineage::apply(std::string_view key, const std::optional<std::string>& value) {

@@ -1,6 +1,7 @@
 // Shards that were founded in place of others, as gossip tells it, and how any two of them are related. Pure.
 //
 //   global   takeover:<new shard>   of=<old shard> offset=<number> since=<Unix ms> primary=<0|1> user=<0|1> [version=<text>]
+//                                   [slots=<ranges>] [enabled=1]
 //
 // One that a server founded by itself (swim.serve-without-majority) is a substitute. Substitutes form a tree under the shard
 // that was there first; one that a user founded is in no tree, since it always wins.
@@ -15,6 +16,7 @@
 
 #include "base/ids.hpp"
 #include "core/data/data_version.hpp"
+#include "core/slots/slot_ranges.hpp"
 
 namespace vswim::core {
 
@@ -25,6 +27,9 @@ struct Founding {
   bool was_primary = false;
   bool by_user = false;
   DataVersion version{};  // of the founder's data
+  // The first entry of the new shard's log gets these, even if the founder restarts before it has written that.
+  SlotSet slots{};
+  bool is_enabled = false;  // by CLUSTER ENABLE
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 

@@ -1,5 +1,6 @@
 // A primary that refuses writes because it cannot save asks a replica to begin a planned failover, which loses no write. A server
 // that cannot save itself is never asked. So when all disks are full, each server is the primary once at most.
+#include <algorithm>
 #include <utility>
 
 #include "core/failover/standing.hpp"
@@ -23,7 +24,13 @@ bool lacks_room(const Machine& m) {
 
 void step_failing_disk(Machine& m) {
   auto& s = m.failing_disk;
-  if (!m.primary_here || !lacks_room(m) || m.end.phase != EndState::Phase::idle) {
+  const bool is_failing = m.primary_here && lacks_room(m) && m.end.phase == EndState::Phase::idle;
+  const bool admits = is_failing && std::ranges::any_of(m.reachable_peers(), [&](const NodeId& node) {
+                        const auto* info = m.view.info(node);
+                        return info != nullptr && info->lacks_link;
+                      });
+  m.dirty |= std::exchange(s.admits_replicas, admits) != admits;
+  if (!is_failing) {
     s = {};
     return;
   }

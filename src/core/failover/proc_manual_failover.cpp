@@ -78,6 +78,14 @@ void catch_up(Machine& m) {
   if (m.every(look_interval, s.next)) m.out.report_wanted = true;
 }
 
+bool is_ahead(const Machine& m, const NodeId& replica, const NodeId& primary) {
+  const auto theirs = m.view.offset(replica);
+  const auto& own = m.engine.report;
+  if (!theirs || !theirs->may_stand) return false;
+  if (theirs->history == own.history) return theirs->offset > own.offset;
+  return theirs->history == m.view.offset(primary).value_or(OffsetRegister{}).history;
+}
+
 // Of TAKEOVER. Who has a lease, or had one a moment ago, has a majority that may still answer.
 bool majority_is_silent(const Machine& m) {
   const auto since = m.substitute.leaseless_since;
@@ -154,9 +162,19 @@ void on_failover_wish(Machine& m, const NodeId& from, const FailoverWish& wish) 
   if (m.manual.phase == Phase::asking) status::ask_for_facts(m, m.manual.primary);
 }
 
-// It cannot hand over, and SENTINEL FAILOVER is how people get past an endless script.
+// It cannot hand over, and SENTINEL FAILOVER is how people get past an endless script. Nobody can catch up with such a primary,
+// so the request goes on to a replica that has more.
 void on_busy_primary(Machine& m, const NodeId& primary) {
-  if (m.manual.phase == Phase::asking && m.manual.primary == primary) start_manual_failover(m, true, false);
+  if (m.manual.phase != Phase::asking || m.manual.primary != primary) return;
+  auto ahead = m.reachable_peers();
+  std::erase_if(ahead, [&](const NodeId& node) { return node == primary || !is_ahead(m, node, primary); });
+  if (const auto successor = best_successor(m, std::move(ahead), false)) {
+    m.note(NoteLevel::notice, "failover: the primary is busy, and " + m.name_of(*successor) +
+                                  " has more of its data: asking that one");
+    end(m);
+    return m.send(*successor, FailoverWish{m.view.own_shard()});
+  }
+  start_manual_failover(m, true, false);
 }
 
 void on_hand_over_offer(Machine& m, const NodeId& from, const HandOverOffer& offer) {

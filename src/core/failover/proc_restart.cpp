@@ -37,16 +37,10 @@ bool lost_all(const Machine& m) {
   return came_back_empty(has.keys, has.loaded.offset);
 }
 
-bool has_file_of_ancestor(const Machine& m) {
-  return m.copy.grade() == CopyGrade::unverified && !m.copy.belongs_to_shard() &&
-         m.engine.report.loaded.known();
-}
-
-// The file of an ancestor can be compared only with another file of the same shard.
+// The copy of an ancestor can be compared only with another copy of the same shard.
 std::pair<DataVersion, DataVersion> own_and_primary_version(const Machine& m, const RestartNotice& notice) {
   if (notice.ancestor.is_nil()) return {m.copy.version(), notice.version};
-  if (has_file_of_ancestor(m) && m.engine.report.loaded_of == notice.ancestor)
-    return {m.engine.report.loaded, notice.version};
+  if (m.copy.owner() == notice.ancestor) return {m.copy.version_in_ancestor(), notice.version};
   return {m.copy.version(), {}};
 }
 
@@ -106,9 +100,9 @@ void ask(Machine& m, const std::vector<NodeId>& peers) {
   for (const auto& peer : peers) {
     RestartNotice notice{m.view.own_shard(), has.loaded.offset, has.keys};
     if (accepts_versions(m, peer)) notice.version = version;
-    if (accepts_versions(m, peer) && has_file_of_ancestor(m)) {
-      notice.version = m.engine.report.loaded;
-      notice.ancestor = m.engine.report.loaded_of.value_or(ShardId{});
+    if (accepts_versions(m, peer) && m.copy.version_in_ancestor().known()) {
+      notice.version = m.copy.version_in_ancestor();
+      notice.ancestor = m.copy.owner().value_or(ShardId{});
     }
     m.send(peer, notice);
   }
@@ -120,6 +114,11 @@ std::vector<NodeId> whom_to_ask(const Machine& m) {
   auto nodes = awaited(m);
   nodes.insert(peers.begin(), peers.end());
   nodes.insert(m.view.may_be_leased().begin(), m.view.may_be_leased().end());
+  // Servers of a shard that this one has replaced are about to join it, and may have more than this server has loaded.
+  const auto& lineage = m.takeovers.lineage;
+  for (const auto& [id, member] : m.view.members()) {
+    if (m.view.is_alive(id) && lineage.descends_from(m.view.own_shard(), member.shard)) nodes.insert(id);
+  }
   nodes.erase(m.view.self());
   return {nodes.begin(), nodes.end()};
 }

@@ -11,11 +11,11 @@
 #include "core/data/discarded_writes.hpp"
 #include "core/failover/takeover.hpp"
 #include "core/set/set.hpp"
+#include "core/slots/slot_batch.hpp"
 
 namespace vswim::core {
 
 namespace {
-constexpr Duration claim_limit = seconds(60);  // until the new shard's log has the slots
 
 // In the global gossip: which shard took this one over.
 std::string heir_key(const ShardId& shard) { return "shard:" + shard.hex() + ":heir"; }
@@ -35,10 +35,6 @@ void found_shard(Machine& m, const Founding& founding) {
   // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
   order(m, contract::UpdateGossip{{}, contract::Scope::global, std::move(batch), true}, {});
   delay_bootstrap(m, m.settings.lease_ttl);
-  SlotJob job;
-  job.add = m.taken_slots;
-  change_slots(m, std::move(job), claim_limit);
-  m.taken_slots.reset();
 }
 
 std::optional<ShardId> heir_by_a_user(const Machine& m) {
@@ -88,14 +84,14 @@ Duration time_for_a_majority(const Machine& m) { return m.settings.lease_ttl + s
 
 void leave_with_slots(Machine& m, bool by_user) {
   m.takeovers.stays_cluster = is_enabled_as_cluster(m);
-  m.taken_slots = m.log.slots().owned();
+  SlotSet taken = m.log.slots().owned();
   // Without a majority a restarted server does not see its log, but a set has only one shard with data.
-  if (m.table.slotless && !m.settings.arbiter) m.taken_slots.set();
+  if (m.table.slotless && !m.settings.arbiter) taken.set();
   for (std::size_t slot = 0; slot < slot_count; ++slot) {
     const auto owner = m.table.owner[slot];
-    if (owner != RoutingTable::unowned && owner == m.table.own_route) m.taken_slots.set(slot);
+    if (owner != RoutingTable::unowned && owner == m.table.own_route) taken.set(slot);
   }
-  const auto slots = "this node founds a shard of its own with the " + std::to_string(m.taken_slots.count()) +
+  const auto slots = "this node founds a shard of its own with the " + std::to_string(taken.count()) +
                      " slots of the old one. ";
   m.note(NoteLevel::warning,
          by_user ? "failover: TAKEOVER without a majority: " + slots +
@@ -108,7 +104,9 @@ void leave_with_slots(Machine& m, bool by_user) {
                           status::unix_ms(m, std::min(m.now, m.substitute.leaseless_since)),
                           m.view.primary_of(old) == m.view.self(),
                           by_user,
-                          m.copy.version()};
+                          m.copy.version(),
+                          taken,
+                          m.takeovers.stays_cluster};
   stand_aside(m, move_node(m, contract::RemoveFromShard{{}, m.view.self()},
                            [founding](Machine& machine, const contract::Completed& done) {
                              if (done.outcome == contract::Outcome::ok) return found_shard(machine, founding);
@@ -124,8 +122,11 @@ void note_founding(Machine& m, const contract::Register& reg) {
 void forget_foundings(Machine& m) { m.takeovers = {}; }
 
 contract::Batch inherited_registers(const Machine& m) {
-  if (!m.takeovers.stays_cluster) return {};
-  return {{std::string(enabled_key), "yes", std::nullopt}};
+  const auto* founding = m.takeovers.lineage.founding(m.view.own_shard());
+  if (founding == nullptr) return {};
+  auto batch = claim_batch(m, founding->slots);
+  if (founding->is_enabled) batch.push_back({std::string(enabled_key), "yes", std::nullopt});
+  return batch;
 }
 
 std::optional<ShardId> heir_of_own_shard(const Machine& m) {

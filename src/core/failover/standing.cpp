@@ -129,7 +129,7 @@ std::pair<bool, std::uint32_t> preference_of(const Machine& m, const NodeId& nod
   return info == nullptr ? std::pair(false, default_priority) : std::pair(info->no_failover, info->rank());
 }
 
-// The successor catches up before it takes over, so its priority matters more than its offset.
+// The successor catches up before it takes over, so its link and its priority matter more than its offset.
 std::optional<NodeId> best_successor(const Machine& m, std::vector<NodeId> replicas, bool named) {
   std::erase_if(replicas, [&](const NodeId& node) {
     const auto* info = m.view.info(node);
@@ -137,7 +137,8 @@ std::optional<NodeId> best_successor(const Machine& m, std::vector<NodeId> repli
   });
   const auto best = std::ranges::max_element(replicas, {}, [&](const NodeId& node) {
     const auto told = m.view.offset(node).value_or(OffsetRegister{});
-    return std::tuple(told.may_stand, -std::int64_t{m.view.info(node)->rank()}, told.offset);
+    const auto& info = *m.view.info(node);
+    return std::tuple(told.may_stand, !info.lacks_link, -std::int64_t{info.rank()}, told.offset);
   });
   return best == replicas.end() ? std::nullopt : std::optional(*best);
 }

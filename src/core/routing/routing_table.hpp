@@ -62,8 +62,10 @@ struct RoutingTable {
     return outside_of(slot) != nullptr && outside->owner[slot] == outside->copied;
   }
 
-  bool slotless = false;         // clients know nothing of slots (set/set.hpp)
-  bool awaits_cutover = false;   // Its slots are still served by a source cluster.
+  bool slotless = false;        // clients know nothing of slots (set/set.hpp)
+  bool awaits_cutover = false;  // Its slots are still served by a source cluster.
+  bool admits_replicas =
+      false;  // This primary cannot save, and answers PING all the same so that a replica can connect.
   bool hands_over = false;       // FAILOVER was said to this primary
   bool cluster_ok = false;       // CLUSTER INFO cluster_state (its lease part is `lease_until`)
   std::string down_reason;       // text of -CLUSTERDOWN when not cluster_ok

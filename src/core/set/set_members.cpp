@@ -47,6 +47,15 @@ std::vector<PlacedServer> most_preferred(const Machine& m, std::vector<PlacedSer
   return servers;
 }
 
+// If no server finds itself among its seeds, their addresses are translated, and every server counts.
+std::size_t seeds_among(const Machine& m, const std::vector<PlacedServer>& servers) {
+  const auto named = std::ranges::count_if(servers, [&](const PlacedServer& server) {
+    const auto* info = m.view.info(server.id);
+    return info == nullptr || !info->is_no_seed;
+  });
+  return named == 0 ? servers.size() : static_cast<std::size_t>(named);
+}
+
 }  // namespace
 
 bool is_arbiter(const Machine& m, const NodeId& node) {
@@ -90,10 +99,10 @@ std::vector<PlacedServer> founders_of_set(Machine& m, std::vector<PlacedServer> 
   };
   if (m.settings.seeds == Settings::unknown_seeds)
     return waits("the names in swim.seeds have been looked up");
-  if (servers.size() < m.settings.seeds)
+  if (const auto seeds = seeds_among(m, servers); seeds < m.settings.seeds)
     return waits("all " + std::to_string(m.settings.seeds) +
-                 " servers of swim.seeds see each other, and this one sees " +
-                 std::to_string(servers.size() - 1) + " of the others");
+                 " servers of swim.seeds see each other, and this one sees " + std::to_string(seeds) +
+                 " of them, itself included");
   if (servers.size() < 2)
     return waits("a second server is there: name both in swim.seeds, or CLUSTER MEET it");
   std::vector<PlacedServer> empty, with_functions, with_keys;

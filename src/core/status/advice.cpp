@@ -436,7 +436,9 @@ std::string what(const Cluster& cluster, const Finding& finding) {
            why_refused(*finding.nodes.front());
   const auto risk = list(finding.nodes, " or ") + " must not fail, or " + shard_name(cluster, shard);
   if (finding.cause == Cause::no_spare_replica)
-    return risk + " refuses writes: it needs every replica that is in sync";
+    return risk +
+           " refuses writes: it needs every replica that is in sync, and only those that may take over "
+           "confirm writes";
   return risk + " is down: " + why_at_risk(cluster, finding);
 }
 

@@ -47,9 +47,10 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   bool in_sync = false;        // as a replica: its link to the primary is up
   bool loading = false, syncing = false;
   bool leads = false, majority = false;
-  bool stalled = false;               // It has had no lease for longer than an election takes.
-  bool refuses_writes = false;        // as the primary, while too few replicas are in sync
-  std::uint64_t replicas_needed = 0;  // With fewer, it refuses writes when it is the primary.
+  bool stalled = false;                   // It has had no lease for longer than an election takes.
+  bool refuses_writes = false;            // as the primary, while too few replicas are in sync
+  std::uint64_t replicas_needed = 0;      // With fewer, it refuses writes when it is the primary.
+  std::uint64_t confirming_replicas = 0;  // So many of those must be able to take over.
   std::string refusal;  // the code of its error for writes; of a replica: as it would be after a promotion
   std::string outage;   // as the primary: what its loss would lead to now; a Cause's name, or none
   std::vector<Voter> voters;

@@ -138,6 +138,7 @@ Facts own_facts(const Machine& m) {
   const Instant leaseless = m.substitute.leaseless_since;
   facts.stalled = leaseless != Instant::never() && m.now > leaseless + time_for_a_majority(m) * 3;
   facts.replicas_needed = m.settings.replicas_needed;
+  facts.confirming_replicas = m.settings.confirming_replicas;
   if (m.primary_here || report.is_replica) facts.refusal = report.refusal;
   if (m.primary_here) {
     facts.outage = name_of(outage_after_own_loss(m));

@@ -62,6 +62,7 @@ std::string facts_text(const Facts& facts) {
   add("keys", facts.keys == 0 ? "" : std::to_string(facts.keys));
   add("follow-lag", facts.follow_lag_ms == 0 ? "" : std::to_string(facts.follow_lag_ms));
   add("needs", facts.replicas_needed == 0 ? "" : std::to_string(facts.replicas_needed));
+  add("confirming", facts.confirming_replicas == 0 ? "" : std::to_string(facts.confirming_replicas));
   add("fitness", facts.fitness == 0 ? "" : std::to_string(facts.fitness));
   add("version", facts.version.known() ? version_text(facts.version) : "");
   add("awaits", joined(facts.awaits, ',', hex));
@@ -127,6 +128,7 @@ bool take_field(Facts& facts, std::string_view name, std::string_view value) {
   if (name == "keys") return number(facts.keys);
   if (name == "follow-lag") return number(facts.follow_lag_ms);
   if (name == "needs") return number(facts.replicas_needed);
+  if (name == "confirming") return number(facts.confirming_replicas);
   if (name == "fitness") return number(facts.fitness);
   if (name == "version") facts.version = parse_version(value).value_or(DataVersion{});
   if (name == "seen") return take_list(facts.seen, value, ',', parse_seen);

@@ -104,15 +104,17 @@ std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
   return finding;
 }
 
-// Whichever of them is lost, one replica fewer is left.
-std::vector<const Node*> needed_for_writes(const Shard& shard) {
+// Whichever of them is lost, one replica fewer is left. A replica that never takes over does not confirm writes.
+std::vector<const Node*> needed_for_writes(const Shard& shard, bool to_confirm) {
   const auto* primary = shard.primary();
   std::vector<const Node*> nodes;
   std::uint64_t needed = 0;  // by the primary, or by a successor
   for (const auto& node : shard.nodes) {
     if (!node.facts || (&node != primary && (node.failed() || !node.facts->in_sync))) continue;
-    nodes.push_back(&node);
-    if (&node == primary || !node.no_failover) needed = std::max(needed, node.facts->replicas_needed);
+    const bool may_be_primary = &node == primary || !node.no_failover;
+    if (may_be_primary || !to_confirm) nodes.push_back(&node);
+    if (may_be_primary)
+      needed = std::max(needed, to_confirm ? node.facts->confirming_replicas : node.facts->replicas_needed);
   }
   if (needed == 0 || !primary->facts || nodes.size() - 1 > needed) nodes.clear();
   return nodes;
@@ -143,8 +145,10 @@ void add_risks(const Cluster& cluster, const Shard& shard, std::vector<Finding>&
   }
   if (auto silent = silent_successors(shard); cluster.asked && by_cause.empty() && !silent.empty())
     by_cause[Cause::silent] = std::move(silent);
-  if (auto needed = needed_for_writes(shard); cluster.asked && !needed.empty())
-    by_cause[Cause::no_spare_replica] = std::move(needed);
+  for (const bool to_confirm : {true, false}) {
+    if (auto needed = needed_for_writes(shard, to_confirm); cluster.asked && !needed.empty())
+      by_cause[Cause::no_spare_replica] = std::move(needed);
+  }
   for (auto& [cause, nodes] : by_cause)
     findings.push_back({Level::risk, cause, {&shard}, std::move(nodes), {}});
   for (const auto& node : shard.nodes) {

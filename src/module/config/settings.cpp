@@ -62,31 +62,45 @@ decltype(sentinel::Settings::tls) sentinel_tls(const ServerSettings& server, con
   return nullptr;
 }
 
+// Returns nothing if there is no such user. One who is switched off may run no command.
+std::optional<bool> may_run(const Api& api, std::string_view name,
+                            std::initializer_list<std::string_view> command) {
+  Strings words(api);
+  words.add(name);
+  for (const auto word : command) words.add(word);
+  User* user = api.GetModuleUserFromUserName(words.data()[0]);
+  if (user == nullptr) return std::nullopt;
+  const bool is_allowed =
+      api.ACLCheckCommandPermissions(user, words.data() + 1, static_cast<int>(command.size())) == api_ok;
+  api.FreeModuleUser(user);
+  return is_allowed && !rules_of(api, words.data()[0]).empty();
+}
+
 sentinel::User sentinel_user(const Api& api, std::string_view name) {
   Strings words(api);
   words.add(name);
-  words.add("failover");
   sentinel::User result;
   for (const auto& rule : rules_of(api, words.data()[0])) {
     result.needs_no_password |= rule == "nopass";
     if (rule.starts_with('#')) result.password_hashes.push_back(rule.substr(1));
   }
-  if (User* user = api.GetModuleUserFromUserName(words.data()[0])) {
-    result.may_fail_over = api.ACLCheckCommandPermissions(user, words.data() + 1, 1) == api_ok;
-    api.FreeModuleUser(user);
-  }
+  result.may_fail_over = may_run(api, name, {"failover"}).value_or(false);
   return result;
 }
 
-// This is false where the outcome is not known: for a user without any password, which another module may authenticate, and where
-// certificates stand for users.
-bool refuses_own_replication_login(const Api& api, const ServerSettings& server) {
-  const auto name = server.text("primaryuser"), password = server.text("primaryauth");
-  const auto user = sentinel_user(api, name.empty() || password.empty() ? "default" : name);
-  if (user.needs_no_password)
-    return name.empty() && !password.empty();  // AUTH with one argument is an error then.
+// This is false where the outcome is not known: where certificates stand for users, and where another module may authenticate a
+// user who is missing or has no password.
+bool refuses_own_replication_login(const Api& api, const ServerSettings& server, bool has_other_modules) {
   const auto by_certificate = server.text("tls-auth-clients-user");
-  if (user.password_hashes.empty() || (!by_certificate.empty() && by_certificate != "off")) return false;
+  if (!by_certificate.empty() && by_certificate != "off") return false;
+  const auto configured = server.text("primaryuser"), password = server.text("primaryauth");
+  const auto name = configured.empty() || password.empty() ? "default" : configured;
+  const auto may_sync = may_run(api, name, {"psync", "?", "-1"});
+  if (!may_sync.value_or(has_other_modules)) return true;
+  const auto user = sentinel_user(api, name);
+  if (user.needs_no_password)
+    return configured.empty() && !password.empty();  // AUTH with one argument is an error then.
+  if (user.password_hashes.empty()) return !has_other_modules;
   return std::ranges::count(user.password_hashes, seal::sha256_hex(password)) == 0;
 }
 
@@ -145,9 +159,11 @@ core::Settings Settings::for_core() const {
   settings.arbiter = own.arbiter;
   const auto by_server =
       server_.number("min-replicas-max-lag", 0) == 0 ? 0 : server_.number("min-replicas-to-write", 0);
-  settings.replicas_needed =
-      static_cast<std::uint64_t>(std::max(by_server, own.sync_shortage_refuses ? own.min_sync_replicas : 0));
+  settings.confirming_replicas =
+      static_cast<std::uint64_t>(own.sync_shortage_refuses ? own.min_sync_replicas : 0);
+  settings.replicas_needed = std::max(static_cast<std::uint64_t>(by_server), settings.confirming_replicas);
   settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
+  settings.is_no_seed = settings.seeds != 0 && (!seed_lookup_ || seed_lookup_->omits_this_server);
   settings.warnings = warnings_;
   settings.migration_obstacle = migration_obstacle();
   if (own.rebalance && own.slots && !settings.migration_obstacle.empty())
@@ -220,7 +236,8 @@ void Settings::keep_state_in_reach(const std::string& former_directory) const {
 
 std::string Settings::migration_obstacle() const {
   const auto allowed = split_words(own.migratable_modules);
-  for (const auto& name : unsafe_modules_) {
+  for (const auto& [name, is_unsafe_to_migrate] : modules_) {
+    if (!is_unsafe_to_migrate) continue;
     if (std::ranges::any_of(allowed, [&](std::string_view one) { return equal_ignoring_case(one, name); }))
       continue;
     return "the module '" + name +
@@ -238,7 +255,7 @@ std::string Settings::configuration_path() const {
 bool Settings::read_users() {
   sentinel::Users users;
   for (const auto name : split_words(own.sentinel_users)) users.emplace(name, sentinel_user(api_, name));
-  const bool fails = refuses_own_replication_login(api_, server_);
+  const bool fails = refuses_own_replication_login(api_, server_, !modules_.empty());
   const bool login_changed = std::exchange(replication_login_fails_, fails) != fails;
   return std::exchange(sentinel_users_, users) != users || login_changed;
 }

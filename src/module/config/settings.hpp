@@ -13,6 +13,7 @@
 #include "module/config/server_settings.hpp"
 #include "module/server_api/api.hpp"
 #include "module/server_api/log.hpp"
+#include "module/server_api/other_modules.hpp"
 #include "runtime/node.hpp"
 #include "sentinel/settings.hpp"
 
@@ -42,7 +43,7 @@ class Settings {
   bool set_seed_lookup(const std::optional<runtime::SeedLookup>& lookup) {
     return std::exchange(seed_lookup_, lookup) != lookup;
   }
-  void set_unsafe_modules(std::vector<std::string> names) { unsafe_modules_ = std::move(names); }
+  void set_modules(std::vector<OtherModule> modules) { modules_ = std::move(modules); }
   // Returns whether that changes what for_core() or for_node() gives. Other modules may change users unseen, so this asks the server.
   bool read_users();
   // The servers of a shard are configured alike, so a login that this one would refuse does not work at the others either.
@@ -65,7 +66,8 @@ class Settings {
   const Log& log_;
   ServerSettings server_;
   std::uint16_t bus_port_;
-  std::vector<std::string> warnings_, unsafe_modules_;
+  std::vector<std::string> warnings_;
+  std::vector<OtherModule> modules_;
   std::optional<runtime::SeedLookup> seed_lookup_;
   sentinel::Users sentinel_users_;
   bool replication_login_fails_ = false;

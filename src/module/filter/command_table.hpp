@@ -52,6 +52,7 @@ enum class Special : std::uint8_t {
   module_load,
   wait,
   latency,
+  ping,
   role,
 };
 constexpr std::size_t special_kinds = static_cast<std::size_t>(Special::role) + 1;

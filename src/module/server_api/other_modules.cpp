@@ -17,17 +17,18 @@ bool has_write_command(const Api& api, Ctx* ctx, const CommandTable& commands, c
 
 }  // namespace
 
-std::vector<std::string> modules_unsafe_to_migrate(const Api& api, Ctx* ctx, const CommandTable& commands) {
+std::vector<OtherModule> other_modules(const Api& api, Ctx* ctx, const CommandTable& commands) {
   constexpr std::string_view prefix = "module:name=";
   const Reply info(api, api.Call(ctx, "INFO", "c", "module_list"));
-  std::vector<std::string> names;
+  std::vector<OtherModule> modules;
   for (const auto line : split_words(info.text(), "\r\n")) {
-    if (!line.starts_with(prefix) || line.find("handle-atomic-slot-migration") != std::string_view::npos)
-      continue;
-    std::string name(line.substr(prefix.size(), line.find(",ver=") - prefix.size()));
-    if (name != module_name && has_write_command(api, ctx, commands, name)) names.push_back(std::move(name));
+    if (!line.starts_with(prefix)) continue;
+    const std::string name(line.substr(prefix.size(), line.find(",ver=") - prefix.size()));
+    if (name == module_name || name == "lua") continue;
+    const bool consents = line.find("handle-atomic-slot-migration") != std::string_view::npos;
+    modules.push_back({name, !consents && has_write_command(api, ctx, commands, name)});
   }
-  return names;
+  return modules;
 }
 
 }  // namespace vswim::module

@@ -11,8 +11,14 @@ namespace vswim::module {
 
 constexpr const char* module_name = "swim";  // of this module
 
-// Returns the names of the modules that have a write command, and do not declare support for atomic slot
-// migration. Such a command may change keys that it does not name, and a migration would miss the change.
-std::vector<std::string> modules_unsafe_to_migrate(const Api& api, Ctx* ctx, const CommandTable& commands);
+struct OtherModule {
+  std::string name;
+  // It has a write command, and does not declare support for atomic slot migration. Such a command may change keys that it does
+  // not name, and a migration would miss the change.
+  bool is_unsafe_to_migrate = false;
+};
+
+// The server's own module for Lua is left out.
+std::vector<OtherModule> other_modules(const Api& api, Ctx* ctx, const CommandTable& commands);
 
 }  // namespace vswim::module

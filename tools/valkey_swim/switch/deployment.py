@@ -128,7 +128,7 @@ class Server:
 def pings_since_promotion(successor: dict[str, str], primary: dict[str, str]) -> int | None:
     """The arguments are their replies to INFO replication. A paused primary still adds a PING to its stream now and then.
 
-    Returns None if the offsets show that the successor lacks more than a few PINGs. Only the stream itself can prove the opposite.
+    Returns None if the offsets show that the successor lacks more than a few PINGs. Only the stream can prove the opposite.
     """
     ping_bytes, most_pings = len("*1\r\n$4\r\nPING\r\n"), 60
     pings, rest = divmod(int(primary["master_repl_offset"]) - (int(successor["second_repl_offset"]) - 1), ping_bytes)
