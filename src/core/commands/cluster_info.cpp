@@ -152,6 +152,8 @@ std::string cluster_info(const Machine& m, Instant now) {
   number("swim_primary_here", m.primary_here ? 1 : 0);
   add("swim_restart", restart_text(m));
   if (const auto followed = cutover::followed_text(m); !followed.empty()) add("swim_follows", followed);
+  if (const auto generation = cutover::generation(m); generation != 0)
+    number("swim_takeover_generation", generation);
   if (cutover::is_follower(m))
     add("swim_follow_lag_ms", std::to_string(cutover::lag(m, now).value_or(milliseconds(-1)).ms()));
   number("swim_log_revision", m.log.shown().minor);

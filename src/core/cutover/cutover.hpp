@@ -59,6 +59,7 @@ std::shared_ptr<const OutsideRoutes> routes(
 bool is_starting(
     const Machine&
         m);  // It knows neither the source nor its own place yet, so it has no slot map for clients.
+std::uint64_t generation(const Machine& m);   // as in SourceRecord
 std::string followed_text(const Machine& m);  // for CLUSTER INFO; it is empty if this server follows nothing
 std::optional<Duration> lag(const Machine& m, Instant now);  // of a follower, if it is known
 

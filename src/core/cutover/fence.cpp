@@ -64,7 +64,9 @@ ServerCommands Fence::on_probe(const ServerAddress& server, const ServerResponse
   const bool is_rival = (state->slots & own.slots).any() && !is_set;
   // An orderly cutover has deleted the slots in the log of a source with the module.
   const bool has_given_way = !is_rival && state->runs_module && (!covers_cluster_ || is_standby(replies[2]));
-  if ((id && own.is_member(*id)) || descends_from(info, own.history) || has_given_way) {
+  // Its cluster was demoted, and has taken over from this one before this fence has noticed either.
+  const bool is_successor = own.generation != 0 && source::generation_in(replies[2]) > own.generation;
+  if ((id && own.is_member(*id)) || descends_from(info, own.history) || has_given_way || is_successor) {
     retired_.insert(server);
     return {};
   }

@@ -28,6 +28,7 @@ class Fence {
     SlotSet slots;
     std::string history;                           // It is empty until the shard has one of its own.
     std::function<bool(const NodeId&)> is_member;  // of this cluster
+    std::uint64_t generation = 0;                  // as in SourceRecord; 0 if it is not known
   };
 
   // `others` are the other servers of the source. They are given only after a forced cutover.

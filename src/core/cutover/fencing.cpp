@@ -24,7 +24,8 @@ void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& res
   // The history of a loaded dump may be that of the source, which its own replicas continue too.
   const auto& engine = m.engine.report;
   const auto own_history = engine.history == engine.loaded.history ? "" : engine.history;
-  auto commands = s.fence->on_probe(server, response, {m.log.slots().owned(), own_history, is_member});
+  auto commands =
+      s.fence->on_probe(server, response, {m.log.slots().owned(), own_history, is_member, generation(m)});
   if (commands.empty()) return;
   const bool is_native = commands.back().front() == "QUIT";
   m.note(
@@ -57,9 +58,10 @@ void step_fence(Machine& m) {
         [server](Machine& machine, const ServerResponse& response) { on_probe(machine, *server, response); });
   }
   if (!next_may_go(m, s.record_write)) return;
-  s.record_write =
-      write_log(m, {record_write(m, CutoverRecord::key, std::nullopt),
-                    record_write(m, SourceRecord::key, record_text(SourceRecord{.has_served = true}))});
+  s.record_write = write_log(
+      m, {record_write(m, CutoverRecord::key, std::nullopt),
+          record_write(m, SourceRecord::key,
+                       record_text(SourceRecord{.has_served = true, .generation = generation(m)}))});
 }
 
 }  // namespace vswim::core::cutover

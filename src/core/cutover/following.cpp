@@ -106,6 +106,7 @@ void record_source(Machine& m) {
   SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, s.demoted_to, has_rejected_writes(m),
                       refused_history(m)};
   wanted.has_served = !is_in_step && logged != nullptr && logged->has_served;
+  wanted.generation = std::max(generation(m), topology(m)->generation);
   if ((logged == nullptr || *logged != wanted) && next_may_go(m, s.record_write))
     s.record_write = write_log(m, {record_write(m, SourceRecord::key, record_text(wanted))});
 }
@@ -168,7 +169,8 @@ bool demote(Machine& m, const std::vector<ServerAddress>& servers) {
     return false;
   m.note(NoteLevel::warning, "SWIM.FOLLOW DEMOTE: this shard follows the cluster at " +
                                  source::addresses_text(servers) + ", whose data will replace its own");
-  contract::Batch batch{record_write(m, SourceRecord::key, record_text(SourceRecord{std::nullopt, servers}))};
+  contract::Batch batch{record_write(
+      m, SourceRecord::key, record_text(SourceRecord{.servers = servers, .generation = generation(m)}))};
   if (cutover != nullptr) batch.push_back(record_write(m, CutoverRecord::key, std::nullopt));
   s.record_write = write_log(m, std::move(batch), [](Machine& machine, const contract::Completed& done) {
     if (done.outcome == contract::Outcome::ok) machine.cutover->safeguards = {};
@@ -190,6 +192,10 @@ const CutoverRecord* cutover_record(const Machine& m) {
 const SourceRecord* source_record(const Machine& m) {
   const auto& logged = m.log.source();
   return logged ? &logged->value : nullptr;
+}
+
+std::uint64_t generation(const Machine& m) {
+  return source_record(m) == nullptr ? 0 : source_record(m)->generation;
 }
 
 contract::Write record_write(const Machine& m, std::string_view key, std::optional<std::string> text) {

@@ -35,7 +35,8 @@ std::string record_text(const SourceRecord& record) {
   return "servers=" + source::addresses_text(record.servers) +
          (record.followed ? followed_fields(*record.followed) : "") +
          (record.has_rejected_writes ? " rejected=1" : "") + " refused=" + record.refused_history +
-         " retired=" + source::addresses_text(record.retired) + (record.has_served ? " served=1" : "");
+         " retired=" + source::addresses_text(record.retired) + (record.has_served ? " served=1" : "") +
+         " generation=" + std::to_string(record.generation);
 }
 
 SourceRecord parse_source_record(std::string_view text) {
@@ -47,7 +48,8 @@ SourceRecord parse_source_record(std::string_view text) {
           field_of(text, "rejected") == "1",
           std::string(field_of(text, "refused")),
           addresses("retired"),
-          field_of(text, "served") == "1"};
+          field_of(text, "served") == "1",
+          parse_number(field_of(text, "generation"), UINT32_MAX).value_or(0)};
 }
 
 std::string_view field_of(std::string_view fields, std::string_view name) {

@@ -166,6 +166,8 @@ void write_to_log(Machine& m, Write what) {
     batch = claim_of(m, record.source.slots);
     if (s.machine.may_lack_writes() && s.loss.empty()) s.loss = loss_text(m);
     SourceRecord remaining{.has_served = true};
+    // A new log does not know the generation of the source, and a guess could be too low.
+    if (source_record(m) != nullptr) remaining.generation = generation(m) + 1;
     if (s.machine.leaves_source_unfenced()) {
       remaining.followed = record.source;
       remaining.servers = m.cutover->demoted_to;

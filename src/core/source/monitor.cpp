@@ -33,6 +33,7 @@ enum Position : std::uint8_t {
 
 ServerCommands describe_primary(const Topology& topology) {
   ServerCommands commands = {{"INFO", "replication", "keyspace", "server", "persistence"}};
+  if (topology.runs_module) commands.push_back({"CLUSTER", "INFO"});
   if (topology.nodes.empty()) commands.push_back({"PUBSUB", "NUMSUB", "__sentinel__:hello"});
   if (topology.has_atomic_migrations) commands.push_back({"CLUSTER", "GETSLOTMIGRATIONS"});
   return commands;
@@ -184,6 +185,8 @@ void Monitor::on_primary(const ServerAddress& server, const ServerResponse& resp
     shard.ip = response.ip;
     add_primary_info(shard, reply_text(response.replies.front()));
     if (!shard.answers) continue;
+    auto& generation = round_->topology->generation;
+    if (response.replies.size() > 1) generation = std::max(generation, generation_in(response.replies[1]));
     shard.is_migrating = lists_open_migration(response.replies.back());
     round_->topology->sentinels = subscriber_count(response.replies.back());
     for (const auto& replica : shard.replicas) {

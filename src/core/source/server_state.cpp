@@ -177,6 +177,10 @@ std::optional<ServerState> parse_server_state(const Reply& info, const Reply& no
   return state;
 }
 
+std::uint64_t generation_in(const Reply& cluster_info) {
+  return info_number(reply_text(cluster_info), "swim_takeover_generation");
+}
+
 bool lists_open_migration(const Reply& reply) {
   const auto* jobs = std::get_if<Reply::Array>(&reply.value);
   return jobs != nullptr && std::ranges::any_of(*jobs, [](const Reply& job) {

@@ -53,6 +53,8 @@ struct ServerState {
 };
 // The arguments are the replies to INFO replication swim and to CLUSTER NODES.
 std::optional<ServerState> parse_server_state(const Reply& info, const Reply& nodes);
+// The number of takeovers that have led to the slots of a server with the module, or 0 if it does not tell.
+std::uint64_t generation_in(const Reply& cluster_info);
 bool lists_open_migration(
     const Reply& reply);  // of CLUSTER GETSLOTMIGRATIONS, which older servers do not have
 

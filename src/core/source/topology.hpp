@@ -46,7 +46,8 @@ struct Topology {
   bool is_configured_alike = false;
   std::vector<ServerAddress> native_replicas{};  // of a standalone primary
   std::uint64_t sentinels = 0;
-  Instant read_at{};  // Nothing in this topology is older.
+  std::uint64_t generation = 0;  // the highest that a primary has told
+  Instant read_at{};             // Nothing in this topology is older.
 
   const Shard* with_id(std::string_view id) const;
   const Shard* with_primary(const ServerAddress& primary) const;

@@ -163,4 +163,19 @@ TEST_CASE("the fence finds and closes whoever has the slots, and spares the way 
   CHECK_FALSE(Fence(old, {old, other}, fence.retired()).next_target());
 }
 
+TEST_CASE("the fence spares only a cluster that is known to have taken over later") {
+  const ServerAddress old{"old", 1};
+  const auto is_closed = [&](std::uint64_t own, std::uint64_t theirs) {
+    auto response = server_with("role:master\nmaster_repl_offset:1\nswim_role:primary\n", "0-9");
+    response.replies.back() = Reply::bulk("swim_takeover_generation:" + std::to_string(theirs) + "\r\n");
+    const Fence::OwnShard shard{slots("0-9"), "own", [](const NodeId&) { return false; }, own};
+    return !Fence(old, {}).on_probe(old, response, shard).empty();
+  };
+  CHECK_FALSE(is_closed(1, 2));
+  CHECK(is_closed(2, 1));
+  CHECK(is_closed(2, 2));
+  CHECK(is_closed(0, 2));
+  CHECK(parse_source_record(record_text(SourceRecord{.generation = 3})).generation == 3);
+}
+
 }  // namespace vswim::core::cutover::decisions

@@ -43,6 +43,7 @@ struct Source {
     if (kind == Kind::plain) return Reply::error("ERR This instance has cluster support disabled");
     if (words[1] == "NODES")
       return Reply::bulk(std::string("a b:1@1 myself,master - 0 0 1 connected") + (has_slots ? " 0-1" : ""));
+    if (words[1] == "GETSLOTMIGRATIONS") return Reply{Reply::Array{}};
     if (words.back() == "0") return Reply::error("ERR 1 is greater than 0");
     return std::exchange(has_slots, false) ? Reply::ok() : Reply::error("ERR unassigned");
   }
