@@ -68,6 +68,7 @@ class Run:
             server.config["swim.follow"] = list_of(self.serving)
         self.writers = [Writer(server) for server in self.servers]
         self.excused = set()
+        self.has_diverged = False  # The standby may have far more keys than its source, and then asks before it drops them.
 
     def history(self):
         return self.events
@@ -135,6 +136,9 @@ class Run:
         def is_linked(server):
             return "master_link_status:up" in (attempt(server, "INFO", "replication") or "")
 
+        for server in self.standby if self.has_diverged else ():
+            if "SWIM.FOLLOW RESYNC" in str(report_of(server).get("missing")) and attempt(server, "SWIM.FOLLOW", "RESYNC"):
+                self.note(f"RESYNC ({server})")
         return all(is_linked(server) and report_of(server).get("state") == "ready" for server in self.standby)
 
     def take_over(self, *force):
@@ -183,7 +187,7 @@ class Run:
         return written_before
 
     def promote(self):
-        is_forced = self.rng.random() < 0.5
+        is_forced = self.has_diverged = self.rng.random() < 0.5
         written_before = self.promote_by_force() if is_forced else self.promote_in_order()
         self.disturb(2)
         self.insist(self.demote_standby, "the old cluster is demoted")
@@ -204,6 +208,7 @@ class Run:
             writer.start()
         for _ in range(PROMOTIONS):
             self.insist(self.is_in_step, "the standby is in step")
+            self.has_diverged = False
             self.disturb(3)
             self.promote()
             self.check_writes()
