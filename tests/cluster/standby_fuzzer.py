@@ -133,13 +133,14 @@ class Run:
     # -- the operator's steps
 
     def is_in_step(self):
-        def is_linked(server):
-            return "master_link_status:up" in (attempt(server, "INFO", "replication") or "")
+        def has_its_place(server):
+            has_met_all = f"cluster_known_nodes:{len(self.standby)}\r" in (attempt(server, "CLUSTER", "INFO") or "")
+            return has_met_all and "master_link_status:up" in (attempt(server, "INFO", "replication") or "")
 
         for server in self.standby if self.has_diverged else ():
             if "SWIM.FOLLOW RESYNC" in str(report_of(server).get("missing")) and attempt(server, "SWIM.FOLLOW", "RESYNC"):
                 self.note(f"RESYNC ({server})")
-        return all(is_linked(server) and report_of(server).get("state") == "ready" for server in self.standby)
+        return all(has_its_place(server) and report_of(server).get("state") == "ready" for server in self.standby)
 
     def take_over(self, *force):
         reply = command_takeover(self.rng.choice(self.standby.servers), *force)

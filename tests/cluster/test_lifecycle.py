@@ -61,6 +61,11 @@ PINNED = {
         replace any 3
         replace any 0
         wait 12""",
+    "only_the_arbiter_outlives_the_single_seed": """
+        shards=0 replicas=1 arbiters=1 files=dumps seeds=last
+        forget any 1
+        wait 2
+        wipe primary 0""",
     "failed_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes announce=cluster-ip
         fail_disk_if_ok primary 0

@@ -114,7 +114,7 @@ std::string why_source_is_refused(const Machine& m) {
     return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +
            " of its append-only file. If that primary has the current data, run SWIM.FOLLOW RESYNC at the "
            "follower. Only if it has lost its data, stop it and run SWIM.FOLLOW TAKEOVER FORCE";
-  return shard->primary.text() + " has restarted without its data and has " + theirs +
+  return shard->primary.text() + " may have restarted without its data: it has " + theirs +
          " keys, and its follower keeps the " + own +
          " that it has. To keep them, stop that server and run SWIM.FOLLOW TAKEOVER FORCE; to discard them, "
          "run SWIM.FOLLOW RESYNC at the follower";

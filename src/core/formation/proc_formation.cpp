@@ -23,12 +23,19 @@ void look_for_others(Machine& m) {
   if (!deals && m.rng.chance(look_ppm)) look_at(m, {});
 }
 
+// The arbiter of a set has a lease of its own, also when no server with data is left.
+bool is_left_without_primary(const Machine& m) {
+  const auto shard = m.owner_of(0);
+  const auto primary = shard ? m.view.primary_of(*shard) : std::nullopt;
+  return m.settings.arbiter && cluster_has_slots(m) && (!primary || !m.view.is_alive(*primary));
+}
+
 // A server that has lost its disk finds nobody if it is its own only seed, and would form another cluster with the next such one.
 // If that loss has cost the majority, nobody acts for the cluster, and the remaining servers invite it.
 void invite_seeds(Machine& m) {
   const bool invites = m.leased() ? acts_for_cluster(m) && !m.formation.gone_since.empty()
                                   : servers_here(m).size() < m.view.members().size();
-  if (invites && !in_flight(m, m.formation.look))
+  if ((invites || is_left_without_primary(m)) && !in_flight(m, m.formation.look))
     m.formation.look = order(m, contract::JoinCluster{{}, {}, false}, {});
 }
 
