@@ -204,9 +204,11 @@ class Run:
         self.serving.start()
         self.serving.create_small(self.serving[:shards], [(one, self.serving[i % shards])
                                                           for i, one in enumerate(self.serving[shards:])])
-        self.standby.start()
         for writer in self.writers:
             writer.start()
+        # A follower that restarts without a single key cannot show that it has a copy, and FORCE rightly refuses it.
+        self.insist(lambda: len({slot_of(key) for key in acknowledged(self.writers)}) == len(TAGS), "every shard has keys")
+        self.standby.start()
         for _ in range(PROMOTIONS):
             self.insist(self.is_in_step, "the standby is in step")
             self.has_diverged = False
