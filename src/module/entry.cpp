@@ -106,19 +106,14 @@ void on_role(Ctx*, ServerEvent, std::uint64_t, void*) { host().role_changed(); }
 // each command that overwrites one.
 bool follow_keys_of_others(Ctx* ctx) {
   const Api& api = loaded->api;
-  const Reply list(api, api.Call(ctx, "MODULE", "c", "LIST"));
-  bool others = list.failed();  // nobody may ask
-  for (std::size_t i = 0; !others && i < api.CallReplyLength(list.get()); ++i) {
-    const auto name = api.text(api.CallReplyArrayElement(api.CallReplyArrayElement(list.get(), i), 1));
-    others = name != module_name && name != "lua";  // the server's own
-  }
+  const bool others = host().read_modules();
   host().confirmations().beside_others(others);
   host().listen_to_keys();
   return !others || api.SubscribeToServerEvent(ctx, event::key, on_key) == api_ok;
 }
 void on_module(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
-  follow_keys_of_others(ctx);
   host().modules_changed();
+  follow_keys_of_others(ctx);
 }
 void on_config(Ctx*, ServerEvent, std::uint64_t, void*) { host().settings_changed(); }
 void on_saving(Ctx*, ServerEvent, std::uint64_t what, void*) { host().saving(what); }

@@ -88,6 +88,7 @@ class Host {
   void loading_changed(std::uint64_t what);
   void role_changed();
   void modules_changed();
+  bool read_modules();  // Returns whether any other module is loaded.
   void settings_changed() {
     settings_wanted_ = true;
     engine_.mark_aof();       // appendonly may be on again by the next beat

@@ -121,10 +121,16 @@ void Host::role_changed() {
     log_.warning("failover will not work: INFO of this server has no " + missing);
 }
 
+bool Host::read_modules() {
+  auto modules = other_modules(api_, ctx_, commands_);
+  const bool has_others = !modules.empty();
+  settings_.set_modules(std::move(modules));
+  settings_wanted_ = true;
+  return has_others;
+}
+
 void Host::modules_changed() {
   renew_commands(api_, ctx_, commands_);
-  settings_.set_modules(other_modules(api_, ctx_, commands_));
-  settings_wanted_ = true;
   if (!api_.IsModuleNameBusy("search") || std::exchange(warned_of_search_, true)) return;
   log_.warning(
       "the module 'search' asks the server for the cluster, which knows of none: it answers about this "

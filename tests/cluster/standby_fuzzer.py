@@ -4,8 +4,8 @@
 A seed draws the deployment, the disturbances, and whether each promotion is orderly or forced by the loss of the serving cluster.
 The operator does what docs/standby.md and the replies say. Clients write to every server of both clusters all the time.
 
-The findings are a crash, a step that never succeeds, and a lost write. An orderly promotion may lose nothing. A forced one may lose
-what no server of the standby had, and what the old cluster has accepted before it could be demoted.
+The findings are a crash, a step that never succeeds, and a lost write. An orderly promotion may lose nothing. A forced one may
+lose what no server of the standby had, and what the old cluster has accepted before it could be demoted.
 """
 import dataclasses
 import json
@@ -90,7 +90,7 @@ class Run:
         server.start()
 
     def kill(self, server):
-        """A replica of the serving cluster may be in the middle of a failover, so it must not accept writes before it is examined."""
+        """A replica of the serving cluster may be about to take over, so it is paused before its role is read."""
         if server in self.serving and not is_primary(server):
             server.call("CLIENT", "PAUSE", 1000, "WRITE")
         if server in self.standby or not is_primary(server):
