@@ -18,6 +18,26 @@ def break_link(primary, replica):
     primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
 
 
+def test_a_dump_keeps_its_version_when_it_is_saved_again_by_a_server_that_has_not_served():
+    data = DataSet(3, 0, config=DUMPS).start()
+    write(data, "SET", "key", "older")
+    first, replicas = data.primary(), data.replicas()
+    for replica in replicas:
+        replica.call("SAVE")
+    write(data, "SET", "key", "newer")
+    first.connect().send(["SHUTDOWN", "NOW"])
+    first.wait_exit()
+    successor = data.primary()
+    for replica in replicas:
+        replica.stop()
+    for replica in replicas:
+        replica.lose()
+    shut_down(first.start())
+    first.start()
+    successor.start()
+    wait_until(lambda: data.primary().call("GET", "key") == "newer", "the newest dump is served")
+
+
 def test_a_history_that_could_not_be_recorded_is_recorded_later():
     data = DataSet(3, 0).start()
     write(data, "SET", "key", "value")

@@ -175,9 +175,10 @@ HistoryOrigin Engine::origin_of(const core::KnowHistory& known, const Replicatio
   // The server keeps neither the history nor the offset of an append-only file.
   if (first && loaded_append_only_ && !info.is_replica && loaded_of_ == known.shard)
     return {loaded_version_, 0};
-  if (histories_.shard_of(info.former_history) != known.shard || histories_.term_of(info.former_history) == 0)
-    return {};
-  return {histories_.version_at(info.former_history, info.former_end), info.former_end};
+  const auto former = histories_.version_at(info.former_history, info.former_end);
+  const bool has_term = former.term != 0 || histories_.term_of(info.former_history) != 0;
+  if (histories_.shard_of(info.former_history) != known.shard || !has_term) return {};
+  return {former, info.former_end};
 }
 
 void Engine::know(const core::KnowHistory& known) {
@@ -272,7 +273,7 @@ void Engine::judge_loaded(const ReplicationInfo& info) {
   if (known) return;
   const std::string dump = BriefSetting(api_, ctx_, "dbfilename").value();
   if (const auto label = dump_label_.read(dump);
-      label && histories_.term_of(label->history) != 0 && (label->has_writes || keys() > 0)) {
+      label && version_of(*label).term != 0 && (label->has_writes || keys() > 0)) {
     loaded_version_ = version_of(*label);
     loaded_of_ = histories_.shard_of(label->history);
     return;
@@ -284,6 +285,15 @@ void Engine::judge_loaded(const ReplicationInfo& info) {
   unknown_dump_ms_ = 0;
   loaded_version_ = dated;
   loaded_of_ = histories_.newest();
+}
+
+// A server that starts as a primary renames the history of its dump, and may save it again before it has served.
+void Engine::record_new_name(const ReplicationInfo& info) {
+  if (info.is_replica || loaded_append_only_ || loaded_version_.term == 0 || !loaded_of_ ||
+      loaded_of_ != histories_.newest())
+    return;
+  histories_.add(info.history, *loaded_of_, 0, {loaded_version_, info.former_end},
+                 {unix_time_ms(), info.offset});
 }
 
 // Writes that were not counted come before every offset that a replica can have in the same term.
@@ -322,7 +332,10 @@ core::EngineReport Engine::report(Instant now) {
   histories_.retry_save();
   const ReplicationInfo info = read_replication();
   replica_ = info.is_replica;
-  if (loaded_ == Loaded::just_now && !loading_) judge_loaded(info);
+  if (loaded_ == Loaded::just_now && !loading_) {
+    judge_loaded(info);
+    record_new_name(info);
+  }
   if (info.is_replica && info.sync_in_progress && !info.link_up)
     loaded_version_ = {};  // It is being replaced.
   core::EngineReport report;

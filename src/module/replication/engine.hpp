@@ -85,6 +85,7 @@ class Engine {
   bool replicate(const std::string& host, const std::string& port);
   ReplicationInfo read_replication() const;  // not by INFO, which MONITOR would show each time
   void judge_loaded(const ReplicationInfo& info);
+  void record_new_name(const ReplicationInfo& info);
   void judge_loaded_aof();
   HistoryOrigin origin_of(const core::KnowHistory& known, const ReplicationInfo& info, bool first) const;
   core::DataVersion version_of(const UncountedData& data) const;
