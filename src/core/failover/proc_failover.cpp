@@ -231,8 +231,9 @@ void advise_rank(Machine& m) {
 void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& question) {
   const auto* sender = m.view.member(from);
   if (question.shard != m.view.own_shard() || sender == nullptr || sender->shard != question.shard) return;
-  // A server that still loads its files must not be taken for one without data.
-  if (!m.engine.known || is_loading_files(m)) return;
+  // A server that still loads its files, or has not seen the log since, must not be taken for one without data.
+  const bool awaits_log = !m.log.primaryship() && m.copy.grade() != CopyGrade::none;
+  if (!m.engine.known || is_loading_files(m) || awaits_log) return;
   if (last_writes_arrive(m)) return answer_after_last_writes(m, from);
   const bool stays = m.end.phase == EndState::Phase::idle;
   if (stays) on_courted(m, from);
