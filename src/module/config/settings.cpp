@@ -10,6 +10,7 @@
 #include "module/config/bind_names.hpp"
 #include "module/config/warnings.hpp"
 #include "module/filter/access.hpp"
+#include "module/filter/command_keys.hpp"
 #include "module/keyspace/plain_strings.hpp"
 #include "module/replication/tls_socket.hpp"
 #include "runtime/replace_file.hpp"
@@ -236,11 +237,10 @@ void Settings::keep_state_in_reach(const std::string& former_directory) const {
 
 std::string Settings::migration_obstacle() const {
   const auto allowed = split_words(own.migratable_modules);
-  for (const auto& [name, is_unsafe_to_migrate] : modules_) {
-    if (!is_unsafe_to_migrate) continue;
-    if (std::ranges::any_of(allowed, [&](std::string_view one) { return equal_ignoring_case(one, name); }))
-      continue;
-    return "the module '" + name +
+  for (const auto& other : modules_) {
+    const auto is_its_name = [&](std::string_view name) { return equal_ignoring_case(name, other.name); };
+    if (!other.is_unsafe_to_migrate || std::ranges::any_of(allowed, is_its_name)) continue;
+    return "the module '" + other.name +
            "' may write to keys that its commands do not name, and a migration would lose these writes. "
            "If it does not, add it to swim.migratable-modules; otherwise use valkey-cli --cluster reshard";
   }
