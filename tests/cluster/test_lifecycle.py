@@ -53,6 +53,16 @@ PINNED = {
         wipe replica 0
         wait 2
         wipe primary 0""",
+    "newest_dump_loads_slowly": """
+        shards=0 replicas=2 files=dumps
+        save primary 0
+        wait 1
+        save replica 0
+        wait 1
+        save replica 1
+        slow_loads replica 1
+        wait 1
+        power_cycle""",
     "single_seed": """
         shards=0 replicas=2 files=none seeds=first announce=replica-port
         rollout""",

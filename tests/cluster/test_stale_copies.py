@@ -38,6 +38,21 @@ def test_a_dump_keeps_its_version_when_it_is_saved_again_by_a_server_that_has_no
     wait_until(lambda: data.primary().call("GET", "key") == "newer", "the newest dump is served")
 
 
+def test_deleted_keys_do_not_return_when_the_primary_restarts_without_a_file():
+    data = DataSet(3, 0, config=DUMPS).start()
+    write(data, "SET", "job", "waiting")
+    primary, (older, newer) = data.primary(), data.replicas()
+    older.call("SAVE")
+    write(data, "DEL", "job")
+    newer.call("SAVE")
+    for server in data.all:
+        server.stop()
+    for server in data.all:
+        server.lose()
+    (primary.folder / "dump.rdb").unlink(missing_ok=True)
+    equal(data.start().primary().call("EXISTS", "job"), 0, "the deleted key")
+
+
 def test_a_history_that_could_not_be_recorded_is_recorded_later():
     data = DataSet(3, 0).start()
     write(data, "SET", "key", "value")

@@ -49,7 +49,8 @@ struct RestartState {
   bool down_noted = false, wait_noted = false, loading_noted = false;
   std::optional<NodeId> announced_by;  // the logged primary came back and this replica stands,
   bool announced_empty = false;
-  Instant announced_until{};  // for so long
+  Instant announced_until{};                     // for so long
+  Instant rival_asked_at = Instant::long_ago();  // Another replica was about to stand then.
 
   bool is_announced(Instant now) const { return announced_by && now < announced_until; }
 };

@@ -15,7 +15,8 @@ using Phase = FailoverState::Phase;
 
 constexpr Duration exchange_limit =
     milliseconds(80);  // for peers' last offsets, FAIL peers are not waited for
-constexpr Duration loaded_exchange_limit = seconds(2);  // gossip does not say what files have
+constexpr Duration loaded_exchange_limit =
+    seconds(5);  // as long as a restarted primary waits for a silent replica
 constexpr Duration turn_interval =
     milliseconds(250);                  // the next best waits this long per rank before it asks again
 constexpr std::uint32_t turns_max = 8;  // then it stands although somebody better answers: that one never did
@@ -240,6 +241,7 @@ void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& qu
   // What was loaded counts among replicas, even if only the asker knows yet that the primary is lost. A primary compares the
   // answer with its own stream. Only a replica without any data tells another one the offset 0.
   const bool rival = m.is_replica_role() && m.log.primaryship()->node != from;
+  if (rival) m.restart.rival_asked_at = m.now;
   const std::uint64_t least = m.copy.grade() == CopyGrade::none ? 0 : 1;
   const auto offset = rival ? std::max(standing_offset(m), least) : m.engine.report.offset;
   DataVersion version;
