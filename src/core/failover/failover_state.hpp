@@ -35,6 +35,7 @@ struct FailoverState {
   Instant old_news_until{};  // how long older news says nothing about whom it names
   std::string barred_note;   // said once per reason
   std::optional<std::uint32_t> advised_rank;
+  Instant rival_asked_at = Instant::long_ago();  // Another replica was about to stand then.
 };
 
 struct RestartState {
@@ -49,8 +50,7 @@ struct RestartState {
   bool down_noted = false, wait_noted = false, loading_noted = false;
   std::optional<NodeId> announced_by;  // the logged primary came back and this replica stands,
   bool announced_empty = false;
-  Instant announced_until{};                     // for so long
-  Instant rival_asked_at = Instant::long_ago();  // Another replica was about to stand then.
+  Instant announced_until{};  // for so long
 
   bool is_announced(Instant now) const { return announced_by && now < announced_until; }
 };

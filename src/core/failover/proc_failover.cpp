@@ -241,7 +241,7 @@ void on_offset_question(Machine& m, const NodeId& from, const OffsetQuestion& qu
   // What was loaded counts among replicas, even if only the asker knows yet that the primary is lost. A primary compares the
   // answer with its own stream. Only a replica without any data tells another one the offset 0.
   const bool rival = m.is_replica_role() && m.log.primaryship()->node != from;
-  if (rival) m.restart.rival_asked_at = m.now;
+  if (rival) m.failover.rival_asked_at = m.now;
   const std::uint64_t least = m.copy.grade() == CopyGrade::none ? 0 : 1;
   const auto offset = rival ? std::max(standing_offset(m), least) : m.engine.report.offset;
   DataVersion version;

@@ -293,7 +293,7 @@ void on_restart_notice(Machine& m, const NodeId& from, const RestartNotice& rece
                         why_not_replace_restarted(m, counts).empty() &&
                         !(defers && others_have_confirmed(m, from));
   // A copy without keys has no reason to replace an empty primary, unless an older copy with keys would do so otherwise.
-  const bool competes = empty && own.version.known() && m.now < m.restart.rival_asked_at + standing_limit;
+  const bool competes = empty && own.version.known() && m.now < m.failover.rival_asked_at + standing_limit;
   const bool stands = eligible && (stands_after_restart(own, notice) || competes);
   const bool superseded = age == Age::older || age == Age::equal;  // The primary may replace such a copy.
   m.send(from, RestartAnswer{notice.shard, stands, own.offset, own.keys, counts && !superseded});
