@@ -1,4 +1,6 @@
 """Deployments without the module, from which the migration tests start."""
+import shutil
+
 import pytest
 
 from harness import VERSION, Cluster, wait_until
@@ -6,6 +8,11 @@ from test_follow import ON_DISK, follows, list_of, restart_with_module
 
 PLAIN = ON_DISK | {"cluster-enabled": "no", "swim.slots": "no", "repl-diskless-sync-delay": 0}
 from_native = pytest.mark.module_only("from servers without the module to the module")
+# For a test that needs another Redis than Debian's, which tools/setup installs only for the release tier.
+FROM_CONDA = [
+    pytest.mark.release,
+    pytest.mark.skipif(not shutil.which("micromamba"), reason="declared: this Redis is tested only where micromamba installs it"),
+]
 
 
 def plain_servers(count, config=None, version=None):

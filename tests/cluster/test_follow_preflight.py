@@ -4,7 +4,7 @@ import pytest
 
 from harness import Cluster, check, main, wait_until
 from sentinels import ask
-from sources import from_native, plain_servers
+from sources import FROM_CONDA, from_native, plain_servers
 from test_follow import native_cluster, switch
 from test_follow_sentinel import NAME, StockSentinel
 
@@ -62,8 +62,9 @@ def test_the_rights_of_the_replicas_user_are_checked_on_the_primary():
     switch(primary, "primaryuser copy", 1, "--set")
 
 
-def test_the_rights_of_the_replicas_user_are_checked_on_redis_6():
-    primary, replica = plain_servers(2, version="redis-6.2")
+@pytest.mark.parametrize("redis", [pytest.param("redis-6.2", marks=FROM_CONDA)])
+def test_the_rights_of_the_replicas_user_are_checked_on_redis_6(redis):
+    primary, replica = plain_servers(2, version=redis)
     primary.call("ACL", "SETUSER", "copy", "on", "nopass", "+psync", "+replconf", "+ping")
     replica.call("CONFIG", "SET", "masteruser", "copy")
     switch(primary, "the takeover needs CLIENT KILL", 2, "--set")

@@ -1,19 +1,13 @@
 #!/usr/bin/python3
 """Redis 6.2 to 7.2 is migrated in place. A source whose writes Valkey cannot apply is never taken over."""
-import shutil
-
 import pytest
 
 from harness import MODULE, VERSION, Cluster, check, equal, load_keys, main, missing_keys, wait_until
-from sources import from_native, migrate, plain_servers
+from sources import FROM_CONDA, from_native, migrate, plain_servers
 from test_follow import ON_DISK, command_takeover, follow, list_of, served_here, switch, syncs, wait_ready, write_while
 
 pytestmark = from_native
 
-FROM_CONDA = [
-    pytest.mark.release,
-    pytest.mark.skipif(not shutil.which("micromamba"), reason="declared: this Redis is tested only where micromamba installs it"),
-]
 SUPPORTED = [pytest.param("redis-6.2", marks=FROM_CONDA), "redis-7.0", pytest.param("redis-7.2", marks=FROM_CONDA)]
 
 

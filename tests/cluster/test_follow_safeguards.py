@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from harness import Cluster, check, equal, main, wait_until
-from sources import PLAIN, migrate, plain_servers
+from sources import FROM_CONDA, PLAIN, migrate, plain_servers
 from test_follow import command_takeover, follow, follows, list_of, native_cluster, restart_with_module, switch, wait_ready
 
 pytestmark = pytest.mark.module_only("from plain servers to the module")
@@ -55,7 +55,7 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_empty(choice):
     source.kill()
     (source.folder / "dump.rdb").unlink()
     source.start().call("SET", "first", "write")
-    wait_for_log(follower, "has restarted with")
+    wait_for_log(follower, "may have restarted without its data")
     check("SWIM.FOLLOW RESYNC" in str(follow(follower)["missing"]), "the report names the choice")
     equal(follower.call("DBSIZE"), 200, "the keys of the follower")
     if choice == "keep":
@@ -74,7 +74,7 @@ def test_a_follower_goes_on_holding_back_when_clients_refill_the_source():
     source.kill()
     (source.folder / "dump.rdb").unlink()
     source.start()
-    wait_for_log(follower, "has restarted with")
+    wait_for_log(follower, "may have restarted without its data")
     for prefix in "abc":
         fill(source, prefix)
     for _ in ("as it runs", "after a restart"):
@@ -90,7 +90,7 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_from_the_dump_of_its
     wait_until(lambda: follower.call("DBSIZE") == 100, "the follower has all keys")
     source.kill()
     source.start()
-    wait_for_log(follower, "has restarted with")
+    wait_for_log(follower, "may have restarted without its data")
     equal(follower.call("DBSIZE"), 100, "the keys of the follower")
 
 
@@ -114,14 +114,15 @@ def test_a_follower_with_an_append_only_file_tells_a_drained_source_from_a_resta
     equal(follower.call("DBSIZE"), 100 if source_restarts else 0, "the keys of the follower")
 
 
-def test_a_follower_keeps_its_keys_when_the_source_is_upgraded_to_a_redis_that_it_cannot_read():
+@pytest.mark.parametrize("redis", [pytest.param("redis-7.4", marks=FROM_CONDA)])
+def test_a_follower_keeps_its_keys_when_the_source_is_upgraded_to_a_redis_that_it_cannot_read(redis):
     source, follower = plain_servers(2, {"appendonly": "yes"}, "redis-7.2")
     fill(source, "old")
     follower.call("CONFIG", "SET", "appendonly", "no")
     migrate(follower)
     wait_ready([follower])
     end(source)
-    source.version = "redis-7.4"
+    source.version = redis
     source.start()
     wait_until(lambda: "runs Redis 7.4" in str(follow(follower)["missing"]), "the follower has seen the new release")
     follower.runs_longer_than(2, "it could have begun a sync")
@@ -151,10 +152,10 @@ def test_a_follower_that_holds_back_does_not_join_one_that_copied_the_empty_sour
     wait_until(lambda: holder.call("DBSIZE") == 100, "the follower has all keys")
     source.kill()
     source.start()
-    wait_for_log(holder, "has restarted with")
-    switch(holder, "has restarted with", 2)
+    wait_for_log(holder, "may have restarted without its data")
+    switch(holder, "may have restarted without its data", 2)
     migrate(other)
-    wait_until(lambda: "has restarted with" in str(follow(other)["missing"]), "the two followers have met")
+    wait_until(lambda: "may have restarted without its data" in str(follow(other)["missing"]), "the two followers have met")
     holder.runs_longer_than(3, "it has looked for its place")
     equal(holder.call("DBSIZE"), 100, "the keys of the follower")
 

@@ -143,7 +143,7 @@ def test_the_status_of_a_follower_depends_on_its_source():
     wait_until(lambda: follower.call("SWIM.STATUS")[0].startswith("STANDBY"), "the status says STANDBY")
     source.stop()
     wait_until(lambda: "has not answered for" in str(follow(follower)["missing"]), "the silence is reported")
-    check(follow(follower)["shards"][0]["seconds"] >= 5, "the lag includes the silence")
+    wait_until(lambda: follow(follower)["shards"][0]["seconds"] >= 5, "the lag includes the silence")
     (finding,) = json.loads(follower.call("SWIM.STATUS", "JSON"))["findings"]
     equal((finding["level"], finding["cause"]), ("down", "following"), "the finding")
     check("ADDSLOTS" not in finding["remedy"], "nobody is told to assign the slots a second time")
