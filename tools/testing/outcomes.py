@@ -6,6 +6,7 @@ import typing
 from xml.etree import ElementTree
 
 DECLARED = "declared: "  # how the reason for a skip begins if a marker declares it (tests/cluster/conftest.py)
+REASON_LENGTH = 400  # of a failure, in the summary
 
 
 class Outcome(typing.NamedTuple):
@@ -17,8 +18,8 @@ class Outcome(typing.NamedTuple):
 def of_pytest(entry: str, report: pathlib.Path) -> typing.Iterator[Outcome]:
     for case in ElementTree.parse(report).iter("testcase"):
         name, skipped = f"{entry}::{case.get('name')}", case.find("skipped")
-        if case.find("failure") is not None or case.find("error") is not None:
-            yield Outcome(name, "failed")
+        if failures := case.findall("failure") + case.findall("error"):
+            yield Outcome(name, "failed", " ".join(failures[0].get("message", "").split())[:REASON_LENGTH])
         elif skipped is not None:
             yield Outcome(name, "skipped", skipped.get("message", ""))
         elif case.get("name"):  # An interrupted test leaves an empty element.
