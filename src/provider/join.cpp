@@ -34,6 +34,11 @@ std::string one_way_only(const Address& to, const char* passes, const char* lost
          "unless it is told PORT:PORT/udp as well)";
 }
 
+// A join that only waits for a seed that is down must not keep another server out.
+bool may_cross(const PendingJoin& join, const Address& asker) {
+  return join.streams_pass || join.datagrams_pass || std::ranges::count(join.endpoints, asker) != 0;
+}
+
 std::string why_it_failed(const PendingJoin& join) {
   const auto& to = join.endpoints.front();
   if (join.invited_peer)
@@ -143,7 +148,8 @@ void Provider::State::on_join_request(Instant now, const Address& peer, const wi
   if (asker_stays && !alone()) {
     answer.reason = "that node is in another cluster of several nodes: two clusters cannot be merged";
     refused_inviter = peer;
-  } else if (reset || leaving || (i_join && (join->write != 0 || record.node > joiner))) {
+  } else if (reset || leaving ||
+             (i_join && (join->write != 0 || (record.node > joiner && may_cross(*join, peer))))) {
     answer.reason = "busy";
   } else if (asker_stays) {
     // We are alone, the asker is not: we join its cluster.
