@@ -5,6 +5,7 @@
 
 #include "base/assert.hpp"
 #include "base/mutation.hpp"
+#include "core/cutover/reservation.hpp"
 #include "core/cutover/write_block.hpp"
 #include "core/source/resp.hpp"
 
@@ -91,7 +92,7 @@ Stage ShardCutover::reached() const {
   const auto is_in = [&]<class... Phases>(Phases...) {
     return (std::holds_alternative<Phases>(phase_) || ...);
   };
-  if (is_in(Idle{}, Preparing{}, Releasing{}, Erasing{})) return Stage::none;
+  if (is_in(Idle{}, Preparing{}, Reserving{}, Releasing{}, Erasing{})) return Stage::none;
   if (is_in(Prepared{}, Pausing{}, CatchingUp{})) return Stage::prepared;
   return is_in(Closing{}, Recording{}) && record_.is_complete ? Stage::complete : Stage::paused;
 }
@@ -141,13 +142,25 @@ ShardCutover::Next ShardCutover::advance(const Idle&, const Input& in, Output&) 
 ShardCutover::Next ShardCutover::advance(const Preparing&, const Input& in, Output& out) {
   const auto committed = write(Write::record, out);
   if (!committed) return std::nullopt;
-  if (*committed) return Prepared{in.now + coordinator_timeout};
-  return Idle{};
+  if (!*committed) return Idle{};
+  // If other shards have completed the cutover, this one has to follow them in any case.
+  if (order_.forced_slots || in.cluster_has_slots) return Prepared{in.now + coordinator_timeout};
+  return Reserving{};
 }
 
-ShardCutover::Next ShardCutover::advance(const Prepared& phase, const Input& in, Output& out) const {
-  if (order_.aborts || in.now >= phase.expires_at) return Erasing{};
+// If the source does not answer, the next request reports that.
+ShardCutover::Next ShardCutover::advance(const Reserving&, const Input& in, Output& out) {
+  const auto response = call(reservation(), out);
+  if (!response) return std::nullopt;
+  return Prepared{in.now + coordinator_timeout,
+                  is_reserved_by_another(*response) && VSWIM_UNIT_RULE(cutover_reserves)};
+}
+
+ShardCutover::Next ShardCutover::advance(const Prepared& phase, const Input& in, Output& out) {
+  if (order_.aborts || in.now >= phase.expires_at) return Releasing{.has_paused = false};
   if (order_.goal < Stage::paused) return wait_until(phase.expires_at, out);
+  if (phase.has_rival && !order_.forced_slots)
+    return fail("another standby is taking over from it", Releasing{.has_paused = false});
   return Pausing{in.now};
 }
 
@@ -195,9 +208,11 @@ ShardCutover::Next ShardCutover::advance(const Paused& phase, const Input& in, O
 }
 
 ShardCutover::Next ShardCutover::advance(const Releasing& phase, const Input& in, Output& out) {
-  const auto response = call({{"CLIENT", "UNPAUSE"}}, out);
+  const auto response = call(phase.has_paused ? ServerCommands{{"CLIENT", "UNPAUSE"}, end_of_reservation()}
+                                              : ServerCommands{end_of_reservation()},
+                             out);
   if (!response) return std::nullopt;
-  if (phase.must_be_confirmed && !response->is_complete(1) && VSWIM_UNIT_RULE(cutover_unpauses))
+  if (phase.must_be_confirmed && response->replies.empty() && VSWIM_UNIT_RULE(cutover_unpauses))
     return Inspecting{in.now + inspection_interval};
   return Erasing{};
 }

@@ -1,6 +1,7 @@
 // Moves one shard's slots from a primary of the source cluster to its follower. The follower runs this machine, which does no I/O.
 //
-//   Preparing, Prepared         The follower writes the record of the cutover to its shard's log.
+//   Preparing                   The follower writes the record of the cutover to its shard's log.
+//   Reserving, Prepared         It makes sure that no other standby is taking over from the same primary.
 //   Pausing, CatchingUp, Paused It pauses writes at the source for 3 s, and waits until it has all that were acknowledged.
 //   Blocking, Draining          It blocks writes there for good, and reaches the source's offset once more.
 //   Claiming                    It writes the slots to its shard's log.
@@ -88,8 +89,10 @@ class ShardCutover {
 
   struct Idle {};
   struct Preparing {};
+  struct Reserving {};
   struct Prepared {
     Instant expires_at;  // The coordinator may have died.
+    bool has_rival = false;
   };
   struct Pausing {
     Instant since;
@@ -122,10 +125,11 @@ class ShardCutover {
   struct Recording {};
   struct Releasing {
     bool must_be_confirmed = false;  // The pause may be one without end.
+    bool has_paused = true;          // Otherwise any pause is that of another standby, and has to stay.
   };
   struct Erasing {};
-  using Phase = std::variant<Idle, Preparing, Prepared, Pausing, CatchingUp, Paused, Blocking, Inspecting,
-                             Draining, Claiming, Closing, Recording, Releasing, Erasing>;
+  using Phase = std::variant<Idle, Preparing, Reserving, Prepared, Pausing, CatchingUp, Paused, Blocking,
+                             Inspecting, Draining, Claiming, Closing, Recording, Releasing, Erasing>;
   using Next = std::optional<Phase>;  // Without a value, the machine stays in its phase.
 
   struct NoOperation {};
@@ -134,7 +138,8 @@ class ShardCutover {
 
   Next advance(const Idle&, const Input& in, Output& out);
   Next advance(const Preparing&, const Input& in, Output& out);
-  Next advance(const Prepared& phase, const Input& in, Output& out) const;
+  Next advance(const Reserving&, const Input& in, Output& out);
+  Next advance(const Prepared& phase, const Input& in, Output& out);
   Next advance(const Pausing& phase, const Input& in, Output& out);
   Next advance(const CatchingUp& phase, const Input& in, Output& out);
   Next advance(const Paused& phase, const Input& in, Output& out) const;

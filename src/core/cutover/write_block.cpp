@@ -1,5 +1,7 @@
 #include "core/cutover/write_block.hpp"
 
+#include "core/cutover/reservation.hpp"
+
 namespace vswim::core::cutover {
 
 namespace {
@@ -40,6 +42,7 @@ ServerCommands close_module_server(const SlotSet& slots) {
   ServerCommands commands;
   if (slots.any()) commands.push_back(slot_deletion(slots));
   add_disconnects(commands);
+  commands.push_back(end_of_reservation());
   return commands;
 }
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "base/rng.hpp"
@@ -28,6 +29,7 @@ struct Source {
   bool heir = false;  // a replica there has taken its place
   std::string replicas_to_write = "0";
   Instant paused_until = Instant::long_ago();
+  std::set<int> named_clients{};
 
   bool listens() const { return alive && !closed; }
   bool reads() const { return listens() && has_slots; }
@@ -56,7 +58,14 @@ struct Source {
     return Reply::ok();
   }
 
-  Reply run(Instant now, const std::vector<std::string>& words) {
+  Reply client_list() const {
+    std::string text;
+    for (const int client : named_clients)
+      text += "id=" + std::to_string(client) + " name=swim-takeover idle=0 db=0\n";
+    return Reply::bulk(text);
+  }
+
+  Reply run(Instant now, const std::vector<std::string>& words, int client) {
     if (words[0] == "CLUSTER") return cluster(words);
     if (words[0] == "CONFIG") return config(words);
     if (words[0] == "INFO")
@@ -65,20 +74,22 @@ struct Source {
     if (words.back() == "WRITE")
       paused_until = std::max(paused_until, now + milliseconds(std::stol(words[2])));
     if (words.back() == "UNPAUSE") paused_until = now;
-    return Reply::ok();
+    if (words.back() == "swim-takeover") named_clients.insert(client);
+    if (words.back().empty() || words[0] == "QUIT") named_clients.erase(client);
+    return words[0] == "CLIENT" && words[1] == "LIST" ? client_list() : Reply::ok();
   }
 
-  ServerResponse answer(Instant now, const ServerCommands& commands) {
+  ServerResponse answer(Instant now, const ServerCommands& commands, int client) {
     if (!listens()) return {0, {}, "Connection refused", true};
     ServerResponse answer;
-    for (const auto& words : commands) answer.replies.push_back(run(now, words));
+    for (const auto& words : commands) answer.replies.push_back(run(now, words, client));
     return answer;
   }
 };
 
 class World {
  public:
-  explicit World(std::uint64_t seed) : rng_(seed), source_{static_cast<Kind>(seed % 4)} {}
+  World(std::uint64_t seed, Source& source, int client = 0) : rng_(seed), source_(source), client_(client) {}
 
   bool serves() const {
     return owns_ && ((record_ && record_->is_complete) || cutover_.record().is_complete);
@@ -99,6 +110,16 @@ class World {
     }
     const bool served = serves() || source_.heir || source_.writes(now_);
     return served && cutover_.is_idle() && (!record_ || record_->is_complete) ? "" : "it ends on no side";
+  }
+
+  // One step without faults, beside another standby of the same source. Each runs at its own pace, and may try again.
+  std::string_view race(Instant now) {
+    storm_ = false;
+    now_ = now;
+    if (!owns_ && percent(10)) cutover_.advance_to(Stage::complete, shard());
+    traffic();
+    if (percent(60)) follower();
+    return check();
   }
 
  private:
@@ -127,7 +148,7 @@ class World {
       source_.heir = source_.kind == Kind::module && source_.has_slots;
     }
     if (!fault(4)) return;
-    if (percent(50)) source_.answer(now_, asked_);
+    if (percent(50)) source_.answer(now_, asked_, client_);
     if (percent(50)) commit();
     // Who dies as a primary without a replica loses what it has not saved, in any cluster.
     if (!serves()) data_ = {};
@@ -157,7 +178,7 @@ class World {
   void follower() {
     if (!asked_.empty()) {
       const ServerResponse lost{0, {}, "no answer in time", false};
-      auto answer = fault(15) ? lost : source_.answer(now_, asked_);
+      auto answer = fault(15) ? lost : source_.answer(now_, asked_, client_);
       missed_ = missed_ || answer.refused;
       if (fault(15)) {
         answer.replies.resize(rng_.below(answer.replies.size()));
@@ -189,7 +210,8 @@ class World {
   }
 
   Rng rng_;
-  Source source_;
+  Source& source_;
+  int client_;
   Instant now_{seconds(100).ns};
   ShardCutover cutover_;
   Data data_;
@@ -207,12 +229,31 @@ TEST_CASE("whatever fails in a takeover, it ends with one owner, who has every w
   constexpr std::uint64_t seeds = 20'000;
   std::uint64_t here = 0;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
-    World world(seed);
+    Source source{static_cast<Kind>(seed % 4)};
+    World world(seed, source);
     if (const auto broken = world.play(); !broken.empty()) FAIL("seed " << seed << ": " << broken);
     here += world.serves() ? 1U : 0U;
   }
   CHECK(here > seeds / 10);
   CHECK(here < seeds - seeds / 10);
+}
+
+TEST_CASE("of two standbys that take over at the same time, only one serves") {
+  constexpr std::uint64_t seeds = 1'000;
+  std::uint64_t decided = 0;
+  for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
+    Source source{static_cast<Kind>(seed % 4)};
+    World one(seed, source, 1), other(seeds + seed, source, 2);
+    for (int tick = 0; tick < 200; ++tick) {
+      for (World* world : {&one, &other}) {
+        const auto broken = world->race(Instant{seconds(100).ns} + milliseconds(tick));
+        if (!broken.empty()) FAIL("seed " << seed << ": " << broken);
+      }
+    }
+    if (one.serves() && other.serves()) FAIL("seed " << seed << ": two owners");
+    decided += one.serves() || other.serves() ? 1U : 0U;
+  }
+  CHECK(decided > seeds / 2);
 }
 
 }  // namespace vswim::core::cutover::model
