@@ -399,6 +399,8 @@ void Core::cancel_graceful_end(Instant now) {
 
 Output Core::take_output() { return std::exchange(state_->out, Output{}); }
 
+std::optional<KnowHistory> Core::source_of_sync() const { return core::source_of_sync(*state_); }
+
 const RoutingTable& Core::routing() const { return state_->table; }
 
 void Core::introduce(const NodeId& node, const ShardId& shard) {

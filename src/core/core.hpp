@@ -181,6 +181,8 @@ class Core {
   void introduce(const NodeId& node, const ShardId& shard);
   // What a node that ends with everything on its disk tells its next life; none: it is no primary, and no replica in sync.
   std::optional<SavedPrimaryship> primaryship() const;
+  // The shard and the term of what a full sync brings now, without a history. There is none unless this node follows a primary.
+  std::optional<KnowHistory> source_of_sync() const;
   void loads_all_of(const SavedPrimaryship& saved);
   void on_traffic(const Traffic& traffic);
   // The wall clock may be set at any time; what is printed follows it, nothing else looks at it.

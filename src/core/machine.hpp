@@ -399,6 +399,7 @@ void on_lease_lost(Machine& m, const std::string& reason);
 void update_rights(Machine& m);
 void enforce_role(Machine& m);
 void on_report(Machine& m, const EngineReport& report);
+std::optional<KnowHistory> source_of_sync(const Machine& m);
 void leave_shard(Machine& m, const ShardId& next);
 void finish_leaving(Machine& m);
 void forget_previous_copy(Machine& m);

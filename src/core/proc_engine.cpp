@@ -147,6 +147,11 @@ void follow_source(Machine& m, const ServerAddress& primary) {
 
 }  // namespace
 
+std::optional<KnowHistory> source_of_sync(const Machine& m) {
+  if (!std::holds_alternative<Follow>(m.engine.last_role)) return std::nullopt;
+  return KnowHistory{"", m.view.own_shard(), reign_of_data(m)};
+}
+
 void stand_aside(Machine& m, Ticket until) {
   m.aside = until;
   on_lease_lost(m, "this node leaves its shard");

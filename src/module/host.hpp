@@ -86,6 +86,7 @@ class Host {
   void emptied();
   void swapped();  // two databases
   void loading_changed(std::uint64_t what);
+  void refuse_slot_imports(const std::string& dump);
   void role_changed();
   void modules_changed();
   bool read_modules();  // Returns whether any other module is loaded.

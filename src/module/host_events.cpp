@@ -2,12 +2,14 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
+#include <fstream>
 #include <limits>
 #include <string>
 #include <thread>
 #include <utility>
 
 #include "module/host.hpp"
+#include "module/replication/dump_header.hpp"
 #include "module/replication/own_server.hpp"
 #include "module/server_api/command_catalogue.hpp"
 #include "module/server_api/other_modules.hpp"
@@ -85,6 +87,18 @@ void Host::emptied() {
   loop_.wake();
 }
 
+// The server would crash on these records.
+void Host::refuse_slot_imports(const std::string& dump) {
+  std::ifstream file(dump, std::ios::binary);
+  if (read_dump_header(file).imports.empty()) return;
+  log_.warning(dump +
+               " was saved while a native cluster was importing slots, and cannot be loaded with this "
+               "module. Start the server "
+               "without the module, let the migration end or cancel it, and save again. Exiting.");
+  node_.reset();
+  std::_Exit(1);
+}
+
 void Host::loading_changed(std::uint64_t what) {
   const bool begins = what != event::loading_ended && what != event::loading_failed;
   situation_.loading = begins;
@@ -95,7 +109,12 @@ void Host::loading_changed(std::uint64_t what) {
   report_wanted_ = true;
   if (begins) {
     starting_load_ = what != event::loading_replica_start;
-    return;
+    if (starting_load_)
+      return refuse_slot_imports(what == event::loading_aof_start ? engine_.aof_marks.base().string()
+                                                                  : settings_.dump_path());
+    // With an append-only file the next start ignores the dump. A pending action may mean that Core follows another primary by now.
+    const bool records = !settings_.server().yes("appendonly") && actions_.empty();
+    return engine_.on_sync_loading(settings_.dump_path(), records ? core_.source_of_sync() : std::nullopt);
   }
   if (what == event::loading_failed && !slotless_) keys_.counters.recount(api_, ctx_);
   if (!starting_load_) return;

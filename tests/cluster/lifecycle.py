@@ -169,7 +169,7 @@ class Run:
     def expect_handover(self):
         """The primary of a set hands over if only its disk has failed, whether or not a replica is connected at that time."""
         operator, deployment = self.operator, self.script.deployment
-        is_slow = self.script.has("slow_saves") or self.script.has("slow_loads")
+        is_slow = any(map(self.script.has, ("slow_saves", "slow_loads", "interrupt_sync")))
         if deployment.shards or deployment.confirmed == "yes" or is_slow or len(operator.disks.failed) != 1:
             return
         (failed,) = operator.disks.failed

@@ -22,6 +22,7 @@ SLOW_SAVE_US = 1_000_000  # for each key
 SLOW_LOAD_US = {"no": 1_000_000, "yes": 1_000}  # by `appendonly`: for each key of a dump, or each command of an append-only file
 SAVE_LIMIT_S = 10
 UNSYNCED_S = 0.5
+ABSENCE_S = 6  # A primary that has restarted waits 5 s for a replica that is down.
 SLOW_SCRIPT = f"#!lua\nlocal ends = os.clock() + {SLOW_SCRIPT_S} repeat until os.clock() >= ends return 1"
 
 
@@ -52,10 +53,13 @@ def last_save(server):
 
 
 def is_stock_panic(log):
-    """Whether this log of one process shows a server that has ended itself because it could not write, as stock Valkey does.
+    """Whether this log of one process shows a server that has ended itself, as stock Valkey does.
 
-    A replica does so by default (replica-ignore-disk-write-errors). A primary has to go on, unless it syncs every write.
+    A replica does so if it loses its primary while it loads a dual-channel sync, and by default if it cannot write
+    (replica-ignore-disk-write-errors). A primary that cannot write has to go on, unless it syncs every write.
     """
+    if re.search(r"Aborting dual channel sync\n(?:.*\n){0,12}.*Short read or OOM loading DB", log):
+        return True
     if "Can't recover from AOF write error when the AOF fsync policy is 'always'" in log:
         return True
     failure = "Background saving (?:error|terminated by signal)|(?:Error|Short write while) writing to the AOF file"
@@ -323,6 +327,17 @@ class Operator:
         """From its next start on."""
         server.config["key-load-delay"] = SLOW_LOAD_US[server.settings()["appendonly"]]
 
+    def interrupt_sync(self, server):
+        """The server loses its data and misses a change of history. Then all lose power while it loads its full sync."""
+        self.take_down([server], self.with_data_files)
+        self.rolling_restart()
+        time.sleep(ABSENCE_S)
+        self.slow_loads(server)
+        self.launch([server])
+        if server.alive() and happens(lambda: "Loading RDB produced by" in self.log_of_process(server), SAVE_LIMIT_S):
+            server.stop()
+        self.power_cycle()
+
     def slow_script(self, server):
         """The script outlasts swim.core-stall-limit-ms, but not the threshold."""
         attempt(server, "CONFIG", "SET", "busy-reply-threshold", 0 if server.port % 2 else 60_000)
@@ -379,6 +394,12 @@ class Operator:
         if server.settings()["appendonly"] == "yes":
             with contextlib.suppress(OSError):
                 server.connect().pipeline([["CONFIG", "SET", "appendonly", value] for value in ("no", "yes")])
+
+    def dual_channel(self):
+        """This lasts through restarts."""
+        for server in self.servers:
+            server.config["dual-channel-replication-enabled"] = "yes"
+            attempt(server, "CONFIG", "SET", "dual-channel-replication-enabled", "yes")
 
     def short_backlog(self, server):
         attempt(server, "CONFIG", "SET", "repl-backlog-ttl", 1)

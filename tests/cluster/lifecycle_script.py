@@ -35,11 +35,14 @@ WITH_TARGET = {
     "stop_if_ok": 1, "lose_if_ok": 1, "replace_if_ok": 2, "fail_disk": 3, "fail_disk_if_ok": 1,
     "stop_now": 1, "stop_now_if_ok": 1, "power_failure": 2, "partial_power_cycle": 3,
     "fill_disk": 2, "fill_disk_if_ok": 1, "stale_password": 1, "stale_password_if_ok": 1,
-    "slow_script": 1, "slow_script_if_ok": 0.5,
+    "slow_script": 1, "slow_script_if_ok": 0.5, "interrupt_sync": 1,
 }  # fmt: skip
 IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must not cause an outage.
 WITH_NUMBER = {"start": 6, "migrate": 3, "mend_disk": 2}
-PLAIN = {"power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2, "rollout": 3}
+PLAIN = {
+    "power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2, "rollout": 3,
+    "dual_channel": 2,
+}  # fmt: skip
 
 
 @dataclasses.dataclass(frozen=True)

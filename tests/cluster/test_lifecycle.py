@@ -63,6 +63,10 @@ PINNED = {
         slow_loads replica 1
         wait 1
         power_cycle""",
+    "received_dump_is_the_newest": """
+        shards=0 replicas=1 arbiters=1 files=dumps
+        dual_channel
+        interrupt_sync replica 0""",
     "single_seed": """
         shards=0 replicas=2 files=none seeds=first announce=replica-port
         rollout""",

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """A standby cluster tracks its source, can be promoted without it, and can fail back."""
+import concurrent.futures
 import json
 import signal
 
@@ -383,19 +384,56 @@ def test_a_follower_applies_the_flushslot_of_a_native_source():
     wait_until_in_step(standby)
 
 
-@pytest.mark.versions("9", reason="earlier releases have no MIGRATESLOTS")
-def test_a_follower_waits_for_the_end_of_a_native_slot_migration():
+def native_source_that_migrates_slots():
+    """The migration stays open until PREVENT-PAUSE is set to 0."""
     source = native_source(2, {"enable-debug-command": "yes"})
     source.create_small(source[:], [])
     load_keys(source.addresses, KEYS)
     source[0].call("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
     source[0].call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 3000, "NODE", source[1].id())
     wait_until(lambda: source[1].call("CLUSTER", "GETSLOTMIGRATIONS"), "the target has the import")
+    return source
+
+
+@pytest.mark.versions("9", reason="earlier releases have no MIGRATESLOTS")
+def test_a_follower_waits_for_the_end_of_a_native_slot_migration():
+    source = native_source_that_migrates_slots()
     standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)}).start()
     wait_until(lambda: any("is migrating slots" in server.log() for server in standby), "a follower waits")
     source[0].call("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
     wait_until_in_step(standby)
     equal(len(standby.running()), 2, "the servers that are running")
+
+
+@pytest.mark.versions("9", reason="earlier releases have no MIGRATESLOTS")
+@pytest.mark.parametrize("outcome", ["succeeds", "is_cancelled"])
+def test_a_follower_loads_the_dump_of_a_slot_migration_that_it_has_not_noticed(outcome):
+    source = native_source_that_migrates_slots()
+    for server in source:
+        server.call("ACL", "SETUSER", "default", "-cluster|getslotmigrations")
+    standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)}).start()
+    wait_until(lambda: any(follows(server, source[1]) for server in standby), "the target has a follower")
+    for server in source:
+        server.call("ACL", "SETUSER", "default", "+@all")
+    if outcome == "is_cancelled":
+        source[0].call("CLUSTER", "CANCELSLOTMIGRATIONS")
+    source[0].call("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
+    wait_until_in_step(standby)
+    wait_until(lambda: command_takeover(standby[0]) == "OK", "the takeover")
+    wait_until(lambda: sum(server.call("DBSIZE") for server in standby) == KEYS, "the standby has each key once")
+
+
+@pytest.mark.versions("9", reason="earlier releases have no MIGRATESLOTS")
+@pytest.mark.parametrize("append_only", ["no", "yes"])
+def test_a_file_with_an_open_slot_import_is_refused_at_the_start(append_only):
+    target = native_source_that_migrates_slots()[1]
+    target.call("SAVE")
+    target.call("CONFIG", "SET", "appendonly", append_only)
+    wait_until(lambda: target.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "the file is complete")
+    target.kill()
+    target.native, target.config["appendonly"] = False, append_only
+    equal(target.start(wait=False).wait_exit(), 1, "the exit code")
+    check("was saved while a native cluster was importing slots" in target.log(), "the log names the cause")
 
 
 def test_a_new_server_of_a_promoted_cluster_does_not_join_the_demoted_one():
@@ -414,6 +452,22 @@ def test_standbys_with_different_names_stay_apart():
     reply = standbys[1][0].connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER")
     check("nothing has changed" in str(reply), reply)
     equal(writable_halves(standbys[1]), [], "what the second standby takes writes for")
+
+
+@pytest.mark.parametrize("is_native", [False, True], ids=["module", "native"])
+def test_only_one_of_two_simultaneous_takeovers_succeeds(is_native):
+    source = native_source(2) if is_native else Cluster(2, config=ON_DISK).start()
+    source.create_small(source[:], [])
+    standbys = [standby_of(source, 2, {"swim.cluster-name": name}) for name in ("east", "west")]
+    clients = [standby[0].connect(timeout_s=30) for standby in standbys]
+    for server in source:  # Both requests reach the source before it answers either.
+        server.connect().send(["DEBUG", "SLEEP", 0.3])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        replies = list(pool.map(lambda client: str(client.ask("SWIM.FOLLOW", "TAKEOVER")), clients))
+    check(any("nothing has changed" in reply for reply in replies), replies)
+    if "OK" not in replies:
+        wait_until(lambda: command_takeover(standbys[0][0]) == "OK", "one of them tries again")
+    wait_until(lambda: sorted(len(writable_halves(standby)) for standby in standbys) == [0, 2], "one standby serves")
 
 
 def test_users_are_changed_and_deleted_with_those_of_the_source():

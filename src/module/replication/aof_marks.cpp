@@ -129,6 +129,11 @@ std::optional<std::filesystem::path> AofMarks::last_part() const {
   return folder_ / manifest->parts.rbegin()->second;
 }
 
+std::filesystem::path AofMarks::base() const {
+  const auto manifest = read_manifest();
+  return manifest && !manifest->base.empty() ? folder_ / manifest->base : std::filesystem::path{};
+}
+
 std::optional<AofManifest> AofMarks::read_manifest() const {
   std::ifstream file(manifest_path_);
   return parse_manifest(file);

@@ -53,7 +53,8 @@ class AofMarks {
   // The server has stopped appending or fails to, so the file may lack writes that this primary has sent.
   void close();
   std::optional<std::filesystem::path> last_part() const;  // the file to which the server appends
-  bool failed() const { return failed_; }                  // the disk did not take the last one
+  std::filesystem::path base() const;  // the dump with which the file begins; it is empty if there is none
+  bool failed() const { return failed_; }  // the disk did not take the last one
 
   bool survives_power_loss = false;  // The server syncs each write before it sends it to a replica.
   std::uint64_t boot = this_boot();

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <fstream>
 #include <utility>
 
 #include "module/commands/rewriting.hpp"
@@ -43,6 +44,7 @@ ReplicationInfo parse_replication(const InfoFields& field) {
   result.has_backlog = field("repl_backlog_active") != "0";
   result.offset =
       leading_number<std::uint64_t>(field(result.is_replica ? "slave_repl_offset" : "master_repl_offset"));
+  result.has_lost_position = result.link_up && field("slave_repl_offset") == "-1";
   const auto down_seconds = leading_number<std::int64_t>(field("master_link_down_since_seconds"));
   result.down_since_ms = down_seconds > 0 ? static_cast<std::uint64_t>(down_seconds) * 1'000 : 0;
   result.replicas = leading_number<std::uint32_t>(field("connected_slaves"));
@@ -63,11 +65,15 @@ ReplicationInfo parse_replication(const InfoFields& field) {
 
 ReplicationInfo Engine::read_replication() const {
   ServerInfo* info = api_.GetServerInfo(ctx_, "replication");
-  const auto result = parse_replication([&](const std::string& name) -> std::string_view {
+  auto result = parse_replication([&](const std::string& name) -> std::string_view {
     const char* value = api_.ServerInfoGetFieldC(info, name.c_str());
     return value ? value : "";
   });
   api_.FreeServerInfo(ctx_, info);
+  if (result.has_lost_position) {
+    result.history = received_.history;
+    result.offset = received_.offset;
+  }
   return result;
 }
 
@@ -190,10 +196,33 @@ void Engine::know(const core::KnowHistory& known) {
   // A server may be the primary of several shards in turn before it has its place. A sync or a flush ends what it has loaded.
   if (info.is_replica) unknown_dump_ms_ = 0;
   const FirstSeen seen{unix_time_ms(), info.offset, unknown_dump_ms_};
+  // The log may have told of a later term since.
+  if (std::exchange(recorded_early_, {}) == known.history) histories_.forget_term(known.history);
   if (histories_.add(known.history, known.shard, known.reign, origin_of(known, info, before.history.empty()),
                      seen))
     return;
   log_.warning("the histories of this shard's data could not be written beside the state file");
+}
+
+// The primary's dump has just replaced this server's own, so it is what the next start finds if the server dies during the load.
+void Engine::on_sync_loading(const std::filesystem::path& dump, std::optional<core::KnowHistory> source) {
+  received_ = {};
+  const bool loads_from_socket =
+      size_of(dump) != info_number(api_, ctx_, "persistence", "loading_total_bytes");
+  if (loads_from_socket) return;
+  std::ifstream file(dump, std::ios::binary);
+  received_ = read_dump_header(file);
+  if (!received_.imports.empty()) {
+    std::ofstream same(dump, std::ios::binary | std::ios::in);
+    if (!hide_slot_imports(same, received_))
+      log_.warning("the received dump has open slot imports, and could not be changed so that it loads");
+  }
+  const auto& history = received_.history;
+  if (!source || history.empty() ||
+      (histories_.shard_of(history) == source->shard && histories_.term_of(history) != 0))
+    return;
+  recorded_early_ = history;
+  histories_.add(history, source->shard, source->reign, {}, {unix_time_ms(), received_.offset});
 }
 
 bool Engine::has_aof() const { return (api_.GetContextFlags(ctx_) & context_flag::append_only) != 0; }

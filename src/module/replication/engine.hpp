@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
 #include <functional>
 #include <optional>
 #include <string>
@@ -11,6 +12,7 @@
 #include "base/time.hpp"
 #include "core/engine.hpp"
 #include "module/replication/aof_marks.hpp"
+#include "module/replication/dump_header.hpp"
 #include "module/replication/dump_label.hpp"
 #include "module/replication/followers.hpp"
 #include "module/replication/histories.hpp"
@@ -25,6 +27,8 @@ namespace vswim::module {
 // What INFO replication says, as far as Core wants it. Pure.
 struct ReplicationInfo {
   bool is_replica = false, link_up = false, sync_in_progress = false, has_backlog = true;
+  // Valkey 8.0 forgets its history and offset if the primary goes away while a dual-channel sync is being loaded.
+  bool has_lost_position = false;
   std::uint64_t offset = 0, down_since_ms = 0;
   std::uint32_t replicas = 0, replicas_online = 0;  // connected; of them, those whose first sync is over
   std::string history, former_history, primary_host;
@@ -75,6 +79,8 @@ class Engine {
   void on_saving(std::uint64_t what, const std::string& dump);
   void sync_imported_keys();  // to the append-only file
   void know(const core::KnowHistory& known);
+  // The server is about to load a full sync. `source` has the shard and the term of the primary, if its history is to be recorded.
+  void on_sync_loading(const std::filesystem::path& dump, std::optional<core::KnowHistory> source);
   RejectedWrites rejected_writes;
   AofMarks aof_marks;
   void mark_aof();             // at each beat of the server's timer, and before the data may become another's
@@ -120,6 +126,8 @@ class Engine {
   Histories histories_;
   std::optional<UncountedData> uncounted_;  // of a primary without a backlog
   DumpLabel dump_label_;
+  DumpHeader received_;         // of the last full sync that was loaded from disk
+  std::string recorded_early_;  // a history that was recorded before the link was up
   runtime::BackgroundSync import_sync_;
   core::KnowHistory known_;      // the last that Core told
   bool aof_is_undated_ = false;  // No mark fits the file that was loaded.
