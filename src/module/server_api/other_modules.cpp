@@ -20,6 +20,7 @@ bool has_write_command(const Api& api, Ctx* ctx, const CommandTable& commands, c
 std::vector<OtherModule> other_modules(const Api& api, Ctx* ctx, const CommandTable& commands) {
   constexpr std::string_view prefix = "module:name=";
   const Reply info(api, api.Call(ctx, "INFO", "c", "module_list"));
+  if (info.failed()) return {{"unknown", true}};
   std::vector<OtherModule> modules;
   for (const auto line : split_words(info.text(), "\r\n")) {
     if (!line.starts_with(prefix)) continue;
