@@ -5,7 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "module/commands/cluster_command.hpp"
 #include "module/commands/connection_commands.hpp"
+#include "module/config/arguments.hpp"
 #include "module/host.hpp"
 #include "module/special_commands.hpp"
 
@@ -39,6 +41,18 @@ void hide_passwords(const Api& api, Ctx* ctx, Special special, const std::vector
 void act(Host& host, Ctx* ctx, Special special, const std::vector<String*>& words, bool asking) {
   const auto answer = special_command(special).answer;
   answer ? answer(host, ctx, words, asking) : void(host.api().ReplyWithError(ctx, no_command));
+}
+
+// The server checks rights only for forms that it knows, so the other forms of CLUSTER need the rights of one that it does.
+Answer denial_of(Host& host, Ctx* ctx, Special special, const Command* command, std::vector<String*> words) {
+  const int count = static_cast<int>(words.size());
+  if (special != Special::cluster || count < 2 || (command != nullptr && command->takes(count)))
+    return host.run_as().denial_of(ctx, words.data(), count);
+  const bool only_reads = is_status_question(host.api().text(words[1]));
+  Strings known(host.api());
+  known.add(host.api().text(words[0]));
+  for (const auto word : split_words(only_reads ? "info" : "setslot 0 stable", " ")) known.add(word);
+  return host.run_as().denial_of(ctx, known.data(), only_reads ? 2 : 4);
 }
 
 // `command`: what the words name, a subcommand's entry if it has any.
@@ -82,8 +96,15 @@ void carry_out(Host& host, Ctx* ctx, std::uint64_t id, ClientState* client, cons
                   : void(denial.pass_on(ctx, id));
   }
   if (order == Order::none) return void(api.ReplyWithError(ctx, no_command));
-  if (client->order_authenticates && !host.access().is_open()) client->authenticated = true;
   const Command* command = host.run_as().part_of(named, words.data(), static_cast<int>(words.size()));
+  if (client->order_is_unchecked) {
+    if (!host.access().is_open())
+      client->authenticated = true;  // Otherwise the server would have refused the order.
+    if (const Answer denial = denial_of(host, ctx, special, command, words); !denial.error().empty()) {
+      client->aborted = true;
+      return void(denial.pass_on(ctx, id));
+    }
+  }
   const bool counted = command && order != Order::queue && special_command(special).counted;
   const bool short_one = order == Order::multi || order == Order::discard;  // 0 microseconds
   const std::int64_t began = counted && !short_one ? runtime::boottime_now_ns() : 0;

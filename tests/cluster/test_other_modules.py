@@ -154,6 +154,42 @@ def test_loaded_before_it_and_at_run_time():
         redirected(cluster[1], cluster[0], "DOC.SET", HERE, 1)
 
 
+def visitor(server, *rules):
+    client = server.connect(timeout_s=30)
+    client.call("DOC.LOGIN", "on", *rules)
+    return client
+
+
+def test_users_of_a_module_are_routed_and_keep_to_their_rules():
+    with Cluster(2, config={"loadmodule": OTHER}) as cluster:
+        first, second = cluster.start()
+        cluster.create_small(cluster[:], [])
+        client = visitor(first, "~*", "+@read", "+@write", "+@transaction", "+cluster|myid", "-del")
+        redirected(client, second, "SET", ELSEWHERE, 1)
+        check(str(client.ask("MSET", HERE, 1, ELSEWHERE, 1)).startswith("CROSSSLOT"), "two slots")
+        equal(client.call("CLUSTER", "MYID"), first.id(), "CLUSTER MYID")
+        equal(client.pipeline([("MULTI",), ("SET", HERE, 1), ("EXEC",)])[-1], ["OK"], "a transaction")
+        _, denied, ended = client.pipeline([("MULTI",), ("DEL", HERE), ("EXEC",)])
+        check(str(denied).startswith("NOPERM") and str(ended).startswith("EXECABORT"), f"{denied}, {ended}")
+        for command in [("CLUSTER", "DELSLOTS", 0), ("CLUSTER", "CANCELSLOTMIGRATIONS"), ("PUBLISH", "news", 1), ("INFO",)]:
+            check(isinstance(reply := client.ask(*command), RespError), f"{command}: {reply}")
+        reader = visitor(first, "~*", "+@read")
+        check(str(reader.ask("BLPOP", BESIDE, 0)).startswith("NOPERM"), "a blocking command")
+
+
+@pytest.mark.module_only("a native cluster has no confirmed writes")
+def test_writes_of_a_modules_user_wait_for_a_replica():
+    with Cluster(3, config={"loadmodule": OTHER, "swim.min-sync-replicas": 1}) as cluster:
+        primary, *replicas = cluster.start()
+        cluster.create_small([primary], [(replica, primary) for replica in replicas])
+        client = visitor(primary, "~*", "+@all")
+        wait_until(lambda: client.call("SET", HERE, 1), "a confirmed write")
+        for replica in replicas:
+            replica.call("CONFIG", "SET", "masterauth", "wrong")
+        primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+        check(isinstance(reply := client.ask("GETSET", HERE, 2), RespError), f"a write that no replica has: {reply}")
+
+
 def test_others_may_have_clients_wait():
     """What this module runs for a client is answered when the other one lets it."""
     late = VERSION >= "9"  # before, a module cannot delay a write's answer

@@ -38,7 +38,7 @@ struct ClientState {
   bool all_rights = false;            // its user may do everything,
   std::uint32_t rights_of = 0;        // as of this state of the users (access.hpp)
   std::uint64_t order_took_us = 0;  // as INFO COMMANDSTATS counts it, if this module counts the command there
-  bool order_authenticates = false;  // the server carries it out only for who has authenticated
+  bool order_is_unchecked = false;  // The filter could not tell whether the client may run the command.
   bool readonly = false;
   bool asking = false;             // for the next command only
   bool caching = false;            // CLIENT CACHING YES, likewise

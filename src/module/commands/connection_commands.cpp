@@ -42,9 +42,10 @@ void set_readonly(ClientState& client, bool wanted) {
 
 // The server knows both, also outside of cluster mode. What it queues may never run: an order does if it is told.
 bool before_readonly(Filter& filter, const Call& call) {
-  if (call.client.in_transaction)
+  const auto verdict = filter.foresee(call);
+  if (call.client.in_transaction || verdict == Access::Verdict::unknown)
     filter.replacement.order(call, Order::act, call.command.checks);
-  else if (filter.foresee(call) == Access::Verdict::allowed)
+  else if (verdict == Access::Verdict::allowed)
     set_readonly(call.client, call.command.special == Special::readonly);
   return true;
 }

@@ -61,12 +61,12 @@ void Access::typed_password(ClientState& client, std::string_view password) {
   if (!client.authenticated) client.authenticated = default_user_has("#" + seal::sha256_hex(password));
 }
 
-bool Access::user_may(std::uint64_t client, String** words, int count) const {
+Access::Verdict Access::by_rules(std::uint64_t client, String** words, int count) const {
   String* name = api_.GetClientUserNameById(ctx_, client);
-  if (!name) return true;  // nobody's command: no rules
+  if (!name) return Verdict::allowed;  // nobody's command: no rules
   User* user = api_.GetModuleUserFromUserName(name);
   api_.FreeString(ctx_, name);
-  if (!user) return false;
+  if (!user) return Verdict::unknown;
   // The server does not know these, and asks for the rights to CLUSTER INFO.
   const bool question = count > 1 && is_status_question(api_.text(words[1])) &&
                         equal_ignoring_case(api_.text(words[0]), api_.names.of("cluster"));
@@ -75,7 +75,7 @@ bool Access::user_may(std::uint64_t client, String** words, int count) const {
       api_.ACLCheckCommandPermissions(user, question ? info : words, question ? 2 : count) == api_ok;
   if (question) api_.FreeString(nullptr, info[1]);
   api_.FreeModuleUser(user);
-  return may;
+  return may ? Verdict::allowed : Verdict::refused;
 }
 
 Access::Verdict Access::of(ClientState& client, String** words, int count) {
@@ -89,7 +89,7 @@ Access::Verdict Access::of(ClientState& client, String** words, int count) {
       client.authenticated = (info.flags & client_flag_authenticated) != 0;
     if (!client.authenticated && tells) return Verdict::refused;
   }
-  if (!user_may(client.id, words, count)) return Verdict::refused;
+  if (const auto verdict = by_rules(client.id, words, count); verdict != Verdict::allowed) return verdict;
   return client.authenticated || is_open() ? Verdict::allowed : Verdict::unknown;
 }
 

@@ -21,14 +21,18 @@ class Access {
   enum class Verdict : std::uint8_t {
     allowed,
     refused,
-    unknown  // whether it has authenticated: before 9.1 the server does not tell that of its default user
+    // Before 9.1 the server does not tell whether a client of the default user has authenticated, and no release tells the rules
+    // of a user that another module has created. An order asks the server when it is carried out.
+    unknown
   };
 
   Access(const Api& api, Ctx* ctx) : api_(api), ctx_(ctx) {}
 
   Verdict of(ClientState& client, String** words, int count);
-  // Only the rules of the client's user: also for what a script of it does.
-  bool user_may(std::uint64_t client, String** words, int count) const;
+  // Only the rules of the client's user, for commands that the server checks again: those of a script or a transaction.
+  bool user_may(std::uint64_t client, String** words, int count) const {
+    return by_rules(client, words, count) != Verdict::refused;
+  }
   // Whether it may do everything there is, as nearly all may: known until users change. Who changes them past
   // the filter is noticed late, so this is for what the server itself checks once more.
   bool may_do_all(ClientState& client);
@@ -45,6 +49,7 @@ class Access {
   }
 
  private:
+  Verdict by_rules(std::uint64_t client, String** words, int count) const;
   bool default_user_has(std::string_view word) const;
 
   const Api& api_;

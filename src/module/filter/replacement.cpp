@@ -73,8 +73,8 @@ void Replacement::order(const Call& call, Order order, unsigned checks) {
   }
   call.client.order = order;
   call.client.order_asking = call.asking;
-  call.client.order_authenticates = rights == Access::Verdict::unknown;
-  String* name = name_for(rights, checks);
+  call.client.order_is_unchecked = rights == Access::Verdict::unknown;
+  String* name = name_for(call, rights, checks);
   if (call.client.in_transaction) return void(api_.CommandFilterArgInsert(call.arguments.filter, 0, name));
   call.client.order_word = api_.HoldString(nullptr, call.arguments.at(0));
   api_.CommandFilterArgReplace(call.arguments.filter, 0, name);
@@ -91,8 +91,9 @@ void Replacement::inner_order(const Arguments& arguments, unsigned checks) {
   api_.CommandFilterArgInsert(arguments.filter, 0, names_.with(checks));
 }
 
-String* Replacement::name_for(Access::Verdict rights, unsigned checks) const {
-  return names_.with(rights == Access::Verdict::unknown ? checks | Checks::password : checks);
+String* Replacement::name_for(const Call& call, Access::Verdict rights, unsigned checks) const {
+  const bool may_lack_password = rights == Access::Verdict::unknown && !call.client.authenticated;
+  return names_.with(may_lack_password ? checks | Checks::password : checks);
 }
 
 // The list grows first, and by one: for a script's command 9.1.2 copies it at the first change, and never
@@ -123,7 +124,7 @@ void Replacement::refuse(const Call& call, std::string_view text, bool to_all) {
     return;
   }
   call.client.end_transaction();
-  put(call.arguments, text, name_for(rights, error_checks));
+  put(call.arguments, text, name_for(call, rights, error_checks));
 }
 
 void Replacement::fail(const Call& call, std::string_view text) {
@@ -131,7 +132,7 @@ void Replacement::fail(const Call& call, std::string_view text) {
   const auto rights = rights_to(call);
   if (rights == Access::Verdict::refused) return;
   put(call.arguments, text,
-      name_for(rights, router_.checks_of(call.command, call.arguments) | Checks::quiet));
+      name_for(call, rights, router_.checks_of(call.command, call.arguments) | Checks::quiet));
 }
 
 // To such a connection the server answers all else itself, in its words. So it is told where a shard channel

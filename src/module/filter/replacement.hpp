@@ -40,7 +40,7 @@ class Replacement {
   void ask_for_info(const Arguments& arguments);
   bool reads_messages_only(ClientState& client);
   bool tell_subscriber(const Call& call, std::string_view text);
-  String* name_for(Access::Verdict rights, unsigned checks) const;
+  String* name_for(const Call& call, Access::Verdict rights, unsigned checks) const;
   void put(const Arguments& arguments, std::string_view text, String* name);
 
   const Api& api_;

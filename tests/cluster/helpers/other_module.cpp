@@ -11,6 +11,7 @@
 //   DOC.LATE key             answers a moment later
 //   DOC.WAIT key             blocks on the key until the client leaves
 //   DOC.NEW key              stores a value of its own data type, if the module is named "typed"
+//   DOC.LOGIN rule...        logs the client in as a new user of this module's own
 //   DOC.RUN program          twice, in a forked child and by system(); its exit codes added
 #include <sys/wait.h>
 #include <unistd.h>
@@ -28,6 +29,7 @@ struct String;
 struct Key;
 struct CallReply;
 struct BlockedClient;
+struct User;
 using CommandFunction = int (*)(Ctx*, String**, int);
 using TimerFunction = void (*)(Ctx*, void*);
 
@@ -61,6 +63,9 @@ BlockedClient* (*BlockClientOnKeys)(Ctx*, CommandFunction, CommandFunction, void
                                     void*);
 void* (*CreateDataType)(Ctx*, const char*, int, const void*);
 int (*ModuleTypeSetValue)(Key*, void*, void*);
+User* (*CreateModuleUser)(const char*);
+int (*SetModuleUserACL)(User*, const char*);
+int (*AuthenticateClientWithUser)(Ctx*, User*, void*, void*, void*);
 
 std::string answer;  // of DOC.LATER
 
@@ -200,6 +205,14 @@ int run_program(Ctx* ctx, String** words, int count) {
   return ReplyWithLongLong(ctx, WEXITSTATUS(forked) + WEXITSTATUS(std::system(program)));
 }
 
+int login(Ctx* ctx, String** words, int count) {
+  static std::vector<User*> users;  // A user has to outlive its client.
+  User* user = users.emplace_back(CreateModuleUser("visitor"));
+  for (int i = 1; i < count; ++i) SetModuleUserACL(user, StringPtrLen(words[i], nullptr));
+  AuthenticateClientWithUser(ctx, user, nullptr, nullptr, nullptr);
+  return ReplyWithSimpleString(ctx, "OK");
+}
+
 }  // namespace
 
 extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* ctx, String** words,
@@ -237,6 +250,9 @@ extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* c
   BIND(BlockClientOnKeys);
   BIND(CreateDataType);
   BIND(ModuleTypeSetValue);
+  BIND(CreateModuleUser);
+  BIND(SetModuleUserACL);
+  BIND(AuthenticateClientWithUser);
 #undef BIND
   if (!bound) return 1;
   std::size_t length = 0;
@@ -256,6 +272,7 @@ extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* c
                     CreateCommand(ctx, "doc.late", late, "readonly", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.wait", wait_on_key, "write blocking", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.new", new_value, "write", 1, 1, 1) == 0 &&
+                    CreateCommand(ctx, "doc.login", login, "no-auth", 0, 0, 0) == 0 &&
                     CreateCommand(ctx, "DOC.RUN", run_program, "", 0, 0, 0) == 0;
   return made ? 0 : 1;
 }
