@@ -4,6 +4,7 @@
 
 #include "base/mutation.hpp"
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 
 namespace vswim::core {
 

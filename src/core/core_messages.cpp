@@ -1,6 +1,7 @@
 #include "core/core_messages.hpp"
 
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 
 namespace vswim::core {
 

@@ -12,8 +12,8 @@
 
 #include "base/address.hpp"
 #include "base/ids.hpp"
-#include "core/commands/reply.hpp"
 #include "core/data/data_version.hpp"
+#include "core/protocol/reply.hpp"
 #include "core/slots/slots.hpp"
 
 namespace vswim::core {

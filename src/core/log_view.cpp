@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/mutation.hpp"
+#include "base/text.hpp"
 #include "core/failover/in_sync.hpp"
 #include "core/failover/missed_writes.hpp"
 #include "core/set/set.hpp"

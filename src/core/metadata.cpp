@@ -4,6 +4,7 @@
 
 #include "base/next_minor.hpp"
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 #include "core/slots/slot_table.hpp"
 
 namespace vswim::core {

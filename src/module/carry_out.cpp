@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.hpp"
 #include "module/commands/cluster_command.hpp"
 #include "module/commands/connection_commands.hpp"
-#include "module/config/arguments.hpp"
 #include "module/host.hpp"
 #include "module/special_commands.hpp"
 

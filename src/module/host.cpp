@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 #include "module/config/bind_names.hpp"
 #include "module/server_api/command_catalogue.hpp"
 #include "runtime/randomness.hpp"

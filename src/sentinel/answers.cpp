@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/glob.hpp"
-#include "core/commands/command_table.hpp"
+#include "base/text.hpp"
 
 namespace vswim::sentinel {
 
@@ -125,7 +125,7 @@ Reply check_quorum(const Question& q) {
 
 Reply failover(const Question& q) {
   if (q.words.size() > 4) return wrong_arity("sentinel|failover");
-  if (q.words.size() == 4 && !core::same_word(q.words[3], "coordinated"))
+  if (q.words.size() == 4 && !equal_ignoring_case(q.words[3], "coordinated"))
     return Reply::error("ERR Unknown failover option specified");
   return q.port.watch.fail_over(q.now);
 }
@@ -137,7 +137,7 @@ Reply set_elsewhere(const Question&) {
 }
 
 Reply config(const Question& q) {
-  if (core::same_word(q.words[2], "get")) return {Reply::Map{}};
+  if (equal_ignoring_case(q.words[2], "get")) return {Reply::Map{}};
   return set_elsewhere(q);
 }
 
@@ -219,8 +219,8 @@ std::string master_line(const Question& q) {
 
 void add_section(std::string& text, const Words& words, const char* title, Fields fields) {
   const auto wants = [&](const std::string& word) {
-    return core::same_word(word, title) || core::same_word(word, "all") || core::same_word(word, "default") ||
-           core::same_word(word, "everything");
+    return equal_ignoring_case(word, title) || equal_ignoring_case(word, "all") ||
+           equal_ignoring_case(word, "default") || equal_ignoring_case(word, "everything");
   };
   if (words.size() > 1 && std::none_of(words.begin() + 1, words.end(), wants)) return;
   text.append(text.empty() ? "# " : "\r\n# ").append(title).append("\r\n");

@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "sentinel/protocol.hpp"
 #include "sentinel/settings.hpp"
 #include "sentinel/watch.hpp"
+#include "sentinel/words.hpp"
 
 namespace vswim::sentinel {
 

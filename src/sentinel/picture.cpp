@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 #include "core/routing/endpoints.hpp"
 
 namespace vswim::sentinel {
@@ -22,7 +23,7 @@ std::optional<core::ServerAddress> followed_by(const core::ClusterView& view) {
   const auto space = text == nullptr ? std::string::npos : text->find(' ');
   if (space == std::string::npos) return std::nullopt;
   const auto host = text->substr(0, space);
-  const auto port = core::parse_number(text->substr(space + 1), 65'535);
+  const auto port = parse_number(text->substr(space + 1), 65'535);
   if (!port || !core::plain_name(host, 255)) return std::nullopt;
   return core::ServerAddress{host, static_cast<std::uint16_t>(*port)};
 }

@@ -4,14 +4,15 @@
 #include <utility>
 
 #include "base/glob.hpp"
+#include "base/text.hpp"
 #include "core/commands/command_table.hpp"
+#include "core/protocol/request_parser.hpp"
+#include "core/protocol/writer.hpp"
 #include "seal/digest.hpp"
 
 namespace vswim::sentinel {
 
 namespace {
-
-using core::same_word;
 
 constexpr std::size_t quoted_bytes_max = 128;
 
@@ -33,8 +34,8 @@ Reply unknown_subcommand(const Words& words, const std::string& command) {
 }
 
 const Subcommand* subcommand_of(const Words& words) {
-  return words.size() > 1 && same_word(words[0], "sentinel") ? find_subcommand(lower_case(words[1]))
-                                                             : nullptr;
+  return words.size() > 1 && equal_ignoring_case(words[0], "sentinel") ? find_subcommand(lower_case(words[1]))
+                                                                       : nullptr;
 }
 
 // How long it takes depends on the guess alone.
@@ -90,7 +91,7 @@ Session::Next Session::step(Instant now) {
     return Next::step;
   }
   next_event_ = port_.watch.events_end();
-  const auto request = parse_request(input_);
+  const auto request = core::parse_request(input_);
   if (!request.error.empty()) {
     refuse(request.error);
     ended_ = true;
@@ -148,7 +149,7 @@ void Session::on_sentinel(const Question& question) {
   const auto* subcommand = subcommand_of(question.words);
   if (subcommand == nullptr) return send(unknown_subcommand(question.words, "SENTINEL"));
   const auto reply = answer(*subcommand, question);
-  if (std::holds_alternative<Reply::Null>(reply.value)) return write_no_array(output_, resp3_);
+  if (std::holds_alternative<Reply::Null>(reply.value)) return core::write_no_array(output_, resp3_);
   send(reply);
 }
 
@@ -203,16 +204,16 @@ void Session::on_auth(const Question& question) {
 
 void Session::on_hello(const Question& question) {
   const auto& words = question.words;
-  const auto version = words.size() > 1 ? core::parse_integer(words[1]) : resp3_ ? 3 : 2;
+  const auto version = words.size() > 1 ? parse_integer(words[1]) : resp3_ ? 3 : 2;
   if (!version) return refuse("ERR Protocol version is not an integer or out of range");
   if (version != 2 && version != 3) return refuse("NOPROTO unsupported protocol version");
   std::size_t user_at = 0;
   auto name = name_;
   for (std::size_t i = 2; i < words.size(); ++i) {
-    if (same_word(words[i], "auth") && i + 2 < words.size()) {
+    if (equal_ignoring_case(words[i], "auth") && i + 2 < words.size()) {
       user_at = i + 1;
       i += 2;
-    } else if (same_word(words[i], "setname") && i + 1 < words.size()) {
+    } else if (equal_ignoring_case(words[i], "setname") && i + 1 < words.size()) {
       name = words[++i];
     } else {
       return refuse("ERR Syntax error in HELLO option " + quoted_word(words[i]));
@@ -251,7 +252,8 @@ void Session::on_client(const Question& question) {
   if (verb == "getname") return send(name_.empty() ? Reply{Reply::Null{}} : Reply::bulk(name_));
   if (verb == "help")
     return send({bulks({"CLIENT ID | GETNAME | SETNAME <name> | SETINFO <option> <value>"})});
-  if (verb == "setinfo" && !same_word(words[2], "lib-name") && !same_word(words[2], "lib-ver"))
+  if (verb == "setinfo" && !equal_ignoring_case(words[2], "lib-name") &&
+      !equal_ignoring_case(words[2], "lib-ver"))
     return refuse("ERR Unrecognized option " + quoted_word(words[2]));
   if (!check_label(verb == "setname" ? "Client names" : words[2], words.back())) return;
   if (verb == "setname") name_ = words.back();
@@ -273,7 +275,7 @@ void Session::on_command(const Question& question) {
   Reply::Array entries(names.size(), {Reply::Null{}});
   for (std::size_t i = 0; i < names.size(); ++i) {
     for (const auto& one : commands()) {
-      if (!same_word(one.name, names[i])) continue;
+      if (!equal_ignoring_case(one.name, names[i])) continue;
       entries[i].value = Reply::Array{Reply::bulk(one.name),
                                       Reply::integer(one.arity),
                                       none,
@@ -311,7 +313,7 @@ void Session::on_publish(const Question& question) {
 }
 
 void Session::confirm(const std::string& verb, Reply channel) {
-  write_push(
+  core::write_push(
       output_,
       {Reply::bulk(verb), std::move(channel), Reply::integer(static_cast<std::int64_t>(subscriptions()))},
       resp3_);
@@ -349,10 +351,11 @@ void Session::on_unsubscribe(const Question& question) {
 
 void Session::deliver(const Event& event) {
   const auto& text = event.text[family_of(local_)];
-  if (channels_.contains(event.channel)) write_push(output_, bulks({"message", event.channel, text}), resp3_);
+  if (channels_.contains(event.channel))
+    core::write_push(output_, bulks({"message", event.channel, text}), resp3_);
   for (const auto& pattern : patterns_) {
     if (glob_matches(pattern, event.channel))
-      write_push(output_, bulks({"pmessage", pattern, event.channel, text}), resp3_);
+      core::write_push(output_, bulks({"pmessage", pattern, event.channel, text}), resp3_);
   }
 }
 

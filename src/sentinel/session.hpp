@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "core/protocol/writer.hpp"
 #include "sentinel/answers.hpp"
 
 namespace vswim::sentinel {

@@ -12,7 +12,7 @@
 
 #include "base/note.hpp"
 #include "sentinel/picture.hpp"
-#include "sentinel/protocol.hpp"
+#include "sentinel/words.hpp"
 
 namespace vswim::sentinel {
 

@@ -1,5 +1,5 @@
 // What a server of another cluster answers: replies, and the texts in them.
-#include "core/source/resp.hpp"
+#include "core/protocol/reply_parser.hpp"
 
 #include "core/cutover/messages.hpp"
 #include "core/source/topology.hpp"

@@ -1,4 +1,5 @@
 // What a client sends to the Sentinel port: it is answered the same however it is cut, and a stranger learns nothing.
+#include "core/protocol/request_parser.hpp"
 #include "fuzz/fuzz.hpp"
 #include "sentinel/session.hpp"
 
@@ -35,10 +36,11 @@ std::string answers_to(std::string_view bytes, std::size_t piece, const std::str
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const auto bytes = view(data, size);
-  const auto request = parse_request(bytes);
-  FUZZ_CHECK(request.bytes <= size && request.words.size() <= request_words_max);
+  const auto request = core::parse_request(bytes);
+  FUZZ_CHECK(request.bytes <= size && request.words.size() <= core::request_words_max);
   FUZZ_CHECK(answers_to(bytes, size, "") == answers_to(bytes, 1 + size / 16, ""));
-  const auto told = answers_to(bytes, size, std::string(request_bytes_max, 'p'));  // no request can hold it
+  const auto told =
+      answers_to(bytes, size, std::string(core::request_bytes_max, 'p'));  // no request can hold it
   FUZZ_CHECK(told.find("\n$") == std::string::npos && !told.starts_with('$'));
   return 0;
 }

@@ -2,6 +2,7 @@
 // counts that, as natively with cluster-slot-stats-enabled.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 
@@ -46,9 +47,10 @@ Reply of_range(const Machine& m, const SlotSet& own, const Arguments& a) {
 }
 
 Reply in_order(const Machine& m, const SlotSet& own, const Arguments& a) {
-  const auto* wanted = std::find_if(std::begin(metrics), std::end(metrics),
-                                    [&](const auto& metric) { return same_word(a[2], metric.first); });
-  const bool known = same_word(a[2], "key-count") || (wanted != std::end(metrics) && m.slot_usage);
+  const auto* wanted = std::find_if(std::begin(metrics), std::end(metrics), [&](const auto& metric) {
+    return equal_ignoring_case(a[2], metric.first);
+  });
+  const bool known = equal_ignoring_case(a[2], "key-count") || (wanted != std::end(metrics) && m.slot_usage);
   if (!known) return Reply::error("ERR Unrecognized sort metric for ORDERBY.");
   const auto value = [&](Slot slot) -> std::uint64_t {
     return wanted == std::end(metrics) ? m.counts.keys[slot] : (*m.slot_usage)[slot].*wanted->second;
@@ -56,8 +58,8 @@ Reply in_order(const Machine& m, const SlotSet& own, const Arguments& a) {
   std::size_t limit = slot_count;
   bool ascending = false, ordered = false, limited = false;
   for (std::size_t i = 3; i < a.size(); ++i) {
-    const bool order = same_word(a[i], "asc") || same_word(a[i], "desc");
-    if (same_word(a[i], "limit") && i + 1 < a.size() && !limited) {
+    const bool order = equal_ignoring_case(a[i], "asc") || equal_ignoring_case(a[i], "desc");
+    if (equal_ignoring_case(a[i], "limit") && i + 1 < a.size() && !limited) {
       const auto number = parse_integer(a[++i]);
       if (!number || *number < 1 || *number > slot_count) {
         return Reply::error("ERR Limit has to lie in between 1 and 16384 (maximum number of slots).");
@@ -65,7 +67,7 @@ Reply in_order(const Machine& m, const SlotSet& own, const Arguments& a) {
       limit = static_cast<std::size_t>(*number);
       limited = true;
     } else if (order && !ordered) {
-      ascending = same_word(a[i], "asc");
+      ascending = equal_ignoring_case(a[i], "asc");
       ordered = true;
     } else {
       return Reply::error("ERR syntax error");
@@ -88,8 +90,8 @@ Reply in_order(const Machine& m, const SlotSet& own, const Arguments& a) {
 
 Reply cluster_slot_stats(const Machine& m, const std::vector<std::string>& a) {
   const auto own = slots_of(m, m.view.own_shard());
-  if (same_word(a[1], "slotsrange") && a.size() == 4) return of_range(m, own, a);
-  if (same_word(a[1], "orderby") && a.size() >= 3) return in_order(m, own, a);
+  if (equal_ignoring_case(a[1], "slotsrange") && a.size() == 4) return of_range(m, own, a);
+  if (equal_ignoring_case(a[1], "orderby") && a.size() >= 3) return in_order(m, own, a);
   return Reply::error(subcommand_syntax_error(a[0]));
 }
 

@@ -4,6 +4,8 @@
 #include <array>
 #include <charconv>
 
+#include "base/text.hpp"
+
 namespace vswim::core {
 
 namespace {
@@ -144,14 +146,7 @@ constexpr std::string_view help_lines[] = {
     "    Print this help.",
 };
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; }
-
 }  // namespace
-
-bool same_word(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](char x, char y) { return lower(x) == lower(y); });
-}
 
 std::string subcommand_syntax_error(const std::string& subcommand) {
   return "ERR unknown subcommand or wrong number of arguments for '" +
@@ -160,8 +155,9 @@ std::string subcommand_syntax_error(const std::string& subcommand) {
 
 ParsedCommand parse_command(const Arguments& arguments) {
   if (arguments.empty()) return {std::nullopt, "ERR wrong number of arguments for 'cluster' command"};
-  const auto found = std::find_if(entries.begin(), entries.end(),
-                                  [&](const Entry& entry) { return same_word(entry.name, arguments[0]); });
+  const auto found = std::find_if(entries.begin(), entries.end(), [&](const Entry& entry) {
+    return equal_ignoring_case(entry.name, arguments[0]);
+  });
   if (found == entries.end()) {
     return {std::nullopt,
             "ERR unknown subcommand '" + arguments[0].substr(0, name_bytes_shown) + "'. Try CLUSTER HELP."};
@@ -172,18 +168,6 @@ ParsedCommand parse_command(const Arguments& arguments) {
             "ERR wrong number of arguments for 'cluster|" + std::string(found->name) + "' command"};
   }
   return {found->command, ""};
-}
-
-std::optional<std::int64_t> parse_integer(std::string_view text) {
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size() || text.empty()) return std::nullopt;
-  const bool negative = text[0] == '-';
-  const auto digits = text.substr(negative ? 1 : 0);
-  if (digits.size() > 1 && digits[0] == '0')
-    return std::nullopt;  // "007" and "-0" are no integers to a server
-  if (negative && number == 0) return std::nullopt;
-  return number;
 }
 
 Reply help_reply() {

@@ -62,8 +62,6 @@ ParsedCommand parse_command(const Arguments& arguments);
 
 // Errors shared by handlers.
 std::string subcommand_syntax_error(const std::string& subcommand);
-bool same_word(std::string_view a, std::string_view b);            // without regard to case
-std::optional<std::int64_t> parse_integer(std::string_view text);  // as servers parse: strict, 64 bits
 Reply help_reply();
 
 }  // namespace vswim::core

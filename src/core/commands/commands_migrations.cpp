@@ -1,6 +1,7 @@
 // CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS and CANCELSLOTMIGRATIONS, as Valkey 9 names and answers them.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 #include "core/migration/migration_steps.hpp"
@@ -64,7 +65,7 @@ std::string parse_target(const Machine& m, const std::string& text, SlotGift& gi
 // SLOTSRANGE a b [a b ...] NODE id, from `at` on, which it moves behind the gift.
 std::string parse_gift(const Machine& m, const Arguments& a, std::size_t& at, SlotGift& gift) {
   // Servers compare up to the first NUL, and valkey-cli 9.1 sends one at the end of this word.
-  if (!same_word(a[at].c_str(), "slotsrange")) return "ERR syntax error";
+  if (!equal_ignoring_case(a[at].c_str(), "slotsrange")) return "ERR syntax error";
   ++at;
   std::vector<SlotRange> ranges;
   while (at < a.size() && parse_integer(a[at])) {
@@ -74,7 +75,7 @@ std::string parse_gift(const Machine& m, const Arguments& a, std::size_t& at, Sl
   }
   if (ranges.empty()) return "ERR No slot ranges specified";
   if (!served_here(m, gift.slots)) return "ERR Slots are not served by this node.";
-  if (at + 1 >= a.size() || !same_word(a[at], "node")) return "ERR syntax error";
+  if (at + 1 >= a.size() || !equal_ignoring_case(a[at], "node")) return "ERR syntax error";
   if (auto error = parse_target(m, a[at + 1], gift); !error.empty()) return error;
   at += 2;
   return "";
@@ -112,7 +113,8 @@ void migrate_slots(Machine& m, const Invocation& call) {
 }
 
 void cancel_migrations(Machine& m, const Invocation& call) {
-  if (call.arguments.size() > 2 || (call.arguments.size() == 2 && !same_word(call.arguments[1], "all")))
+  if (call.arguments.size() > 2 ||
+      (call.arguments.size() == 2 && !equal_ignoring_case(call.arguments[1], "all")))
     return m.reply(call.ticket,
                    Reply::error("ERR wrong number of arguments for 'cluster|cancelslotmigrations' command"));
   if (m.migrations.exports.empty()) return m.reply(call.ticket, Reply::error("ERR No migrations ongoing"));

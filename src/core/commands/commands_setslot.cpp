@@ -4,6 +4,7 @@
 // effect, since valkey-cli tells every primary about every slot.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/migration/migration_steps.hpp"
 
@@ -31,18 +32,18 @@ std::optional<Setslot::What> parse_what(const Arguments& a, std::size_t& options
   using What = Setslot::What;
   const bool has_node = a.size() >= 4;
   options_at = has_node ? 4 : 3;
-  if (same_word(a[2], "migrating") && has_node) return What::migrating;
-  if (same_word(a[2], "importing") && has_node) return What::importing;
-  if (same_word(a[2], "node") && has_node) return What::node;
+  if (equal_ignoring_case(a[2], "migrating") && has_node) return What::migrating;
+  if (equal_ignoring_case(a[2], "importing") && has_node) return What::importing;
+  if (equal_ignoring_case(a[2], "node") && has_node) return What::node;
   options_at = 3;
-  if (same_word(a[2], "stable")) return What::stable;
+  if (equal_ignoring_case(a[2], "stable")) return What::stable;
   return std::nullopt;
 }
 
 // TIMEOUT <ms>: how long the replicas are waited for, from `limit` on.
 std::string complaint_about_options(const Machine& m, const Arguments& a, std::size_t at, Instant& limit) {
   for (; at < a.size(); ++at) {
-    if (!same_word(a[at], "timeout")) continue;
+    if (!equal_ignoring_case(a[at], "timeout")) continue;
     if (at + 1 >= a.size()) return "ERR Missing timeout value";
     const auto timeout = parse_integer(a[at + 1]);
     if (!timeout) return "ERR timeout is not an integer or out of range";
@@ -162,7 +163,7 @@ void setslot(Machine& m, const Invocation& call, bool replicated) {
   const auto& a = call.arguments;
   const auto refuse = [&](std::string text) { m.reply(call.ticket, Reply::error(std::move(text))); };
   if (m.is_replica_role()) return refuse("ERR Please use SETSLOT only with masters.");
-  if (a.size() >= 4 && (same_word(a[2], "migrating") || same_word(a[2], "importing"))) {
+  if (a.size() >= 4 && (equal_ignoring_case(a[2], "migrating") || equal_ignoring_case(a[2], "importing"))) {
     if (an_import_is_open(m)) return refuse("ERR Slot import in progress.");
     if (!m.log.exports().empty()) return refuse("ERR Slot export in progress.");
   }

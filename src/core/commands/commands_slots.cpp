@@ -3,6 +3,7 @@
 // refused.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 
 namespace vswim::core {

@@ -1,6 +1,7 @@
 // Subcommands that only read, and the dispatch.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 #include "core/routing/endpoints.hpp"
@@ -48,7 +49,8 @@ void flush_slot(Machine& m, const Invocation& call) {
   const auto refuse = [&](const char* text) { m.reply(call.ticket, Reply::error(text)); };
   const auto slot = parse_slot(a[1]);
   if (!slot) return refuse("ERR Invalid or out of range slot");
-  if (a.size() > 3 || (a.size() == 3 && !same_word(a[2], "sync") && !same_word(a[2], "async")))
+  if (a.size() > 3 ||
+      (a.size() == 3 && !equal_ignoring_case(a[2], "sync") && !equal_ignoring_case(a[2], "async")))
     return refuse("ERR syntax error");
   if (m.is_replica_role()) return refuse("READONLY You can't write against a read only replica.");
   if (!m.primary_here) return refuse("CLUSTERDOWN The cluster is down");

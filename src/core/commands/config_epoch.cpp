@@ -3,6 +3,7 @@
 // BUMPEPOCH change it.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 
 namespace vswim::core {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 #include "core/failover/takeover.hpp"
@@ -89,7 +90,7 @@ void forget(Machine& m, const Invocation& call) {
 }
 
 void replicate_no_one(Machine& m, const Invocation& call) {
-  if (!same_word(call.arguments[1], "no") || !same_word(call.arguments[2], "one")) {
+  if (!equal_ignoring_case(call.arguments[1], "no") || !equal_ignoring_case(call.arguments[2], "one")) {
     return m.reply(call.ticket,
                    Reply::error("ERR wrong number of arguments for 'cluster|replicate' command"));
   }
@@ -133,8 +134,8 @@ void reset(Machine& m, const Invocation& call) {
   const auto& a = call.arguments;
   const auto refuse = [&](std::string text) { m.reply(call.ticket, Reply::error(std::move(text))); };
   if (a.size() > 2) return refuse(subcommand_syntax_error(a[0]));
-  const bool hard = a.size() == 2 && same_word(a[1], "hard");
-  if (a.size() == 2 && !hard && !same_word(a[1], "soft")) return refuse("ERR syntax error");
+  const bool hard = a.size() == 2 && equal_ignoring_case(a[1], "hard");
+  if (a.size() == 2 && !hard && !equal_ignoring_case(a[1], "soft")) return refuse("ERR syntax error");
   if (!m.is_replica_role() && !m.copy_left && m.engine.report.keys != 0) {
     return refuse("ERR CLUSTER RESET can't be called with master nodes containing keys");
   }
@@ -147,10 +148,10 @@ Reply failover(Machine& m, const Arguments& a) {
   if (a.size() > 2) {
     return Reply::error(server_at_least(m, 9, 0) ? "ERR syntax error" : subcommand_syntax_error(a[0]));
   }
-  if (a.size() == 2 && !same_word(a[1], "force") && !same_word(a[1], "takeover")) {
+  if (a.size() == 2 && !equal_ignoring_case(a[1], "force") && !equal_ignoring_case(a[1], "takeover")) {
     return Reply::error("ERR syntax error");
   }
-  return start_manual_failover(m, a.size() == 2, a.size() == 2 && same_word(a[1], "takeover"));
+  return start_manual_failover(m, a.size() == 2, a.size() == 2 && equal_ignoring_case(a[1], "takeover"));
 }
 
 }  // namespace

@@ -2,7 +2,8 @@
 #include <utility>
 
 #include "core/cutover/state.hpp"
-#include "core/source/resp.hpp"
+#include "core/protocol/info.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core::cutover {
 
@@ -76,7 +77,7 @@ void step_configuration(Machine& m) {
            machine.cutover->configuration.requester.next = machine.in(retry_interval);
            return;
          }
-         const std::string run_id(source::info_value(reply_text(response.replies.back()), "run_id"));
+         const std::string run_id(info_value(reply_text(response.replies.back()), "run_id"));
          response.replies.pop_back();
          run_here(machine, source::configuration_commands(),
                   [primary, run_id, response](Machine& again, const ServerResponse& own) {

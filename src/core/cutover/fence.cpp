@@ -4,7 +4,8 @@
 
 #include "base/mutation.hpp"
 #include "core/cutover/write_block.hpp"
-#include "core/source/resp.hpp"
+#include "core/protocol/info.hpp"
+#include "core/protocol/reply.hpp"
 #include "core/source/server_state.hpp"
 
 namespace vswim::core::cutover {
@@ -14,14 +15,12 @@ namespace {
 // On the way back a native server replicates from this one, and is promoted later.
 bool descends_from(std::string_view info, const std::string& history) {
   if (history.empty()) return false;
-  if (source::info_value(info, "role") == "master")
-    return source::info_value(info, "master_replid2") == history;
-  return source::info_value(info, "master_link_status") == "up" &&
-         source::info_value(info, "master_replid") == history;
+  if (info_value(info, "role") == "master") return info_value(info, "master_replid2") == history;
+  return info_value(info, "master_link_status") == "up" && info_value(info, "master_replid") == history;
 }
 
 bool is_standby(const Reply& cluster_info) {
-  const auto followed = source::info_value(reply_text(cluster_info), "swim_follows");
+  const auto followed = info_value(reply_text(cluster_info), "swim_follows");
   return !followed.empty() && followed != "nobody-yet";
 }
 

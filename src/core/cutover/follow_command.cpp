@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 #include "core/cutover/readiness.hpp"
@@ -203,12 +204,12 @@ namespace vswim::core {
 void follow_command(Machine& m, const Invocation& call) {
   const auto& words = call.arguments;
   const auto is = [&](const char* name, std::size_t count = 2) {
-    return words.size() == count && same_word(words[1], name);
+    return words.size() == count && equal_ignoring_case(words[1], name);
   };
   const auto refuse = [&](const char* text) { m.reply(call.ticket, Reply::error(text)); };
-  const bool force = is("takeover", 3) && same_word(words[2], "force");
+  const bool force = is("takeover", 3) && equal_ignoring_case(words[2], "force");
   const bool takes_over = is("takeover") || force,
-             demotes = words.size() > 1 && same_word(words[1], "demote");
+             demotes = words.size() > 1 && equal_ignoring_case(words[1], "demote");
   if (words.size() > 1 && !takes_over && !demotes && !is("json") && !is("end") && !is("resync"))
     return refuse("ERR syntax error, only JSON, TAKEOVER [FORCE], DEMOTE, RESYNC or END may follow FOLLOW");
   if ((takes_over || demotes) && !call.caller.can_block)

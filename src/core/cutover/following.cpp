@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "core/cutover/state.hpp"
-#include "core/source/resp.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core::cutover {
 

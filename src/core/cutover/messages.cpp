@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/text.hpp"
 #include "core/metadata.hpp"
 #include "core/source/server_state.hpp"
 

@@ -1,5 +1,6 @@
 #include "core/cutover/records.hpp"
 
+#include "base/text.hpp"
 #include "core/source/server_state.hpp"
 
 namespace vswim::core::cutover {

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/cutover/records.hpp"
-#include "core/source/resp.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core::cutover {
 

@@ -7,7 +7,7 @@
 #include "base/mutation.hpp"
 #include "core/cutover/reservation.hpp"
 #include "core/cutover/write_block.hpp"
-#include "core/source/resp.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core::cutover {
 
@@ -26,7 +26,7 @@ const std::vector<std::string> try_deletion = {"CLUSTER", "DELSLOTSRANGE", "1", 
 
 // The argument holds the replies to the commands of Pausing.
 std::string_view error_of_pause(const std::vector<Reply>& replies) {
-  const bool is_standalone = is_plain(replies[1]);
+  const bool is_standalone = source::is_plain(replies[1]);
   const auto tried = reply_error(replies[is_standalone ? 4 : 3]);
   const bool is_forbidden = tried.starts_with("NOPERM") || tried.find("unknown") != std::string_view::npos;
   for (const auto error :

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "core/cutover/state.hpp"
+#include "core/protocol/reply.hpp"
 #include "core/slots/slot_batch.hpp"
-#include "core/source/resp.hpp"
 
 namespace vswim::core::cutover {
 

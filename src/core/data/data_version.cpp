@@ -3,6 +3,7 @@
 #include <limits>
 
 #include "base/mutation.hpp"
+#include "base/text.hpp"
 #include "core/metadata.hpp"
 
 namespace vswim::core {

@@ -4,6 +4,8 @@
 #include <limits>
 #include <tuple>
 
+#include "base/text.hpp"
+
 namespace vswim::core {
 
 namespace {

@@ -1,6 +1,7 @@
 #include "core/formation/word.hpp"
 
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 #include "core/metadata.hpp"
 
 namespace vswim::core {

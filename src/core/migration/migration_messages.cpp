@@ -4,6 +4,7 @@
 #include <array>
 
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 #include "core/core_messages.hpp"
 
 namespace vswim::core {

@@ -2,6 +2,7 @@
 // refuses that one when the user does not want it any more. The errors are those of a plain server.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/failover/standing.hpp"
 #include "core/set/set.hpp"
@@ -22,17 +23,17 @@ struct Options {
 // The error; null: there is none.
 const char* parse(const Arguments& a, Options& options) {
   for (std::size_t i = 1; i < a.size(); ++i) {
-    if (same_word(a[i], "timeout") && i + 1 < a.size() && !options.timeout) {
+    if (equal_ignoring_case(a[i], "timeout") && i + 1 < a.size() && !options.timeout) {
       const auto ms = parse_integer(a[++i]);
       if (!ms) return not_an_integer;
       if (*ms <= 0) return "ERR FAILOVER timeout must be greater than 0";
       options.timeout = milliseconds(std::min(*ms, attempt_limit.ms()));
-    } else if (same_word(a[i], "to") && i + 2 < a.size() && !options.to) {
+    } else if (equal_ignoring_case(a[i], "to") && i + 2 < a.size() && !options.to) {
       const auto port = parse_integer(a[i + 2]);
       if (!port) return not_an_integer;
       options.to = {a[i + 1], static_cast<std::uint16_t>(*port > 0 && *port <= 65'535 ? *port : 0)};
       i += 2;
-    } else if (same_word(a[i], "force") && !options.force) {
+    } else if (equal_ignoring_case(a[i], "force") && !options.force) {
       options.force = true;
     } else {
       return "ERR syntax error";
@@ -50,7 +51,7 @@ void give_up(Machine& m, const std::string& why) {
 }  // namespace
 
 Reply name_heir(Machine& m, const Arguments& arguments) {
-  if (arguments.size() == 2 && same_word(arguments[1], "abort")) {
+  if (arguments.size() == 2 && equal_ignoring_case(arguments[1], "abort")) {
     if (!m.table.hands_over) return Reply::error("ERR No failover in progress.");
     give_up(m, "is aborted by a user");
     return Reply::ok();

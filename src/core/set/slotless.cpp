@@ -1,6 +1,7 @@
 // Whether clients are told of slots, and the commands that change that.
 #include <algorithm>
 
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/placement/picture.hpp"
 #include "core/set/set.hpp"
@@ -55,7 +56,7 @@ bool is_slotless(const Machine& m) {
 std::string refusal_in_set(const Machine& m, Command command, const Arguments& arguments) {
   const auto is = [&](std::initializer_list<Command> list) { return std::ranges::count(list, command) > 0; };
   const bool adds = is({Command::addslots, Command::addslotsrange});
-  const bool takes = command == Command::setslot && (same_word(arguments[2], "importing") ||
+  const bool takes = command == Command::setslot && (equal_ignoring_case(arguments[2], "importing") ||
                                                      std::ranges::count(arguments, m.view.self().hex()) > 0);
   if (m.settings.arbiter && (adds || takes || command == Command::replicate))
     return "ERR this server is an arbiter (swim.arbiter), and takes no data";

@@ -1,6 +1,7 @@
 // COUNTKEYSINSLOT. Natively a slot's keys go in the instant in which it becomes another shard's. Here the log
 // is cleared of the slot first and the keys go in small steps (rule I21): who asks in between is answered
 // when they are gone, so that nobody sees the slot elsewhere and its keys still here.
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 
 namespace vswim::core {

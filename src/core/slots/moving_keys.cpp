@@ -1,5 +1,6 @@
 #include "core/slots/moving_keys.hpp"
 
+#include "base/text.hpp"
 #include "core/slots/slot_ranges.hpp"
 
 namespace vswim::core {

@@ -2,19 +2,9 @@
 
 #include <algorithm>
 
-namespace vswim::core {
+#include "base/text.hpp"
 
-std::optional<std::uint64_t> parse_number(std::string_view text, std::uint64_t max) {
-  constexpr std::size_t digits_max = 19;  // never overflows 64 bits
-  if (text.empty() || text.size() > digits_max || (text.size() > 1 && text[0] == '0')) return std::nullopt;
-  std::uint64_t number = 0;
-  for (const char c : text) {
-    if (c < '0' || c > '9') return std::nullopt;
-    number = number * 10 + static_cast<std::uint64_t>(c - '0');
-  }
-  if (number > max) return std::nullopt;
-  return number;
-}
+namespace vswim::core {
 
 std::optional<SlotRange> parse_range(std::string_view text) {
   const auto dash = text.find('-');
@@ -62,19 +52,6 @@ std::string slots_text(const SlotSet& slots, std::size_t ranges_max) {
     text += range_text(range);
   }
   return text;
-}
-
-std::vector<std::string_view> split(std::string_view text, char separator) {
-  std::vector<std::string_view> parts;
-  while (!text.empty()) {
-    const auto end = text.find(separator);
-    parts.push_back(text.substr(0, end));
-    if (end == std::string_view::npos) break;
-    text.remove_prefix(end + 1);
-    if (text.empty())
-      parts.push_back(text);  // a trailing separator is an empty part, which no grammar here accepts
-  }
-  return parts;
 }
 
 std::optional<SlotSet> parse_slot_list(std::string_view text) {

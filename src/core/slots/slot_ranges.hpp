@@ -21,8 +21,6 @@ struct SlotRange {
   friend bool operator==(const SlotRange&, const SlotRange&) = default;
 };
 
-// Decimal digits only, no sign, no spaces, no leading zeros, at most `max`.
-std::optional<std::uint64_t> parse_number(std::string_view text, std::uint64_t max);
 // "7" or "3-9" with first <= last < slot_count.
 std::optional<SlotRange> parse_range(std::string_view text);
 std::string range_text(const SlotRange& range);
@@ -56,6 +54,5 @@ void add_range(SlotSet& slots, SlotRange range);
 std::optional<SlotSet> parse_slot_list(std::string_view text);
 // At most `ranges_max` ranges, then "...", so that an error text stays readable.
 std::string slots_text(const SlotSet& slots, std::size_t ranges_max);
-std::vector<std::string_view> split(std::string_view text, char separator);
 
 }  // namespace vswim::core

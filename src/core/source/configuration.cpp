@@ -5,8 +5,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/text.hpp"
+#include "core/protocol/reply.hpp"
 #include "core/slots/slot_ranges.hpp"
-#include "core/source/resp.hpp"
 
 namespace vswim::core::source {
 

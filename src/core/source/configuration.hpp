@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "core/commands/reply.hpp"
+#include "core/protocol/reply.hpp"
 #include "core/source/requests.hpp"
 
 namespace vswim::core::source {

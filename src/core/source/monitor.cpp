@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/source/resp.hpp"
+#include "base/text.hpp"
+#include "core/protocol/info.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core::source {
 

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 
+#include "base/text.hpp"
+#include "core/protocol/reply.hpp"
 #include "core/slots/slot_ranges.hpp"
-#include "core/source/resp.hpp"
 
 namespace vswim::core {
 

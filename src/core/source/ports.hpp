@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "core/commands/reply.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core {
 

@@ -4,8 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "core/protocol/reply.hpp"
 #include "core/slots/slot_ranges.hpp"
-#include "core/source/resp.hpp"
 
 namespace vswim::core {
 

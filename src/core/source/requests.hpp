@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/time.hpp"
-#include "core/commands/reply.hpp"
 #include "core/engine.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core {
 

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/text.hpp"
 #include "core/metadata.hpp"
-#include "core/source/resp.hpp"
+#include "core/protocol/info.hpp"
+#include "core/protocol/reply.hpp"
 
 namespace vswim::core::source {
 
@@ -50,18 +52,6 @@ NodeLine parse_node(const std::vector<std::string_view>& fields) {
 
 }  // namespace
 
-std::string_view info_value(std::string_view info, std::string_view name) {
-  for (const auto line : split(info, '\n')) {
-    if (line.size() > name.size() && line.starts_with(name) && line[name.size()] == ':')
-      return without_return(line).substr(name.size() + 1);
-  }
-  return {};
-}
-
-std::uint64_t info_number(std::string_view info, std::string_view name) {
-  return parse_number(info_value(info, name), largest_number).value_or(0);
-}
-
 std::uint64_t key_count(std::string_view info) {
   std::uint64_t keys = 0;
   for (const auto line : split(info, '\n')) {
@@ -70,6 +60,10 @@ std::uint64_t key_count(std::string_view info) {
     keys += parse_number(fields.substr(0, fields.find_first_of(",\r")), largest_number).value_or(0);
   }
   return keys;
+}
+
+bool is_plain(const Reply& reply) {
+  return reply_error(reply).find("cluster support disabled") != std::string_view::npos;
 }
 
 bool runs_module(std::string_view info) { return !info_value(info, "swim_role").empty(); }

@@ -8,17 +8,15 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/commands/reply.hpp"
 #include "core/data/data_version.hpp"
 #include "core/engine.hpp"
+#include "core/protocol/reply.hpp"
 #include "core/slots/slot_ranges.hpp"
 
 namespace vswim::core::source {
 
-// The value of a field of INFO or CLUSTER INFO. It is empty if there is no such field.
-std::string_view info_value(std::string_view info, std::string_view name);
-std::uint64_t info_number(std::string_view info, std::string_view name);
 std::uint64_t key_count(std::string_view info);
+bool is_plain(const Reply& reply);  // The reply to a CLUSTER command says that the server has no cluster.
 bool runs_module(std::string_view info);
 std::optional<NodeId> module_node_id(std::string_view info);
 

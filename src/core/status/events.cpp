@@ -6,6 +6,7 @@
 #include <ctime>
 #include <limits>
 
+#include "base/text.hpp"
 #include "core/metadata.hpp"
 
 namespace vswim::core::status {

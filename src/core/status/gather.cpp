@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/text.hpp"
 #include "core/commands/views.hpp"
 #include "core/failover/standing.hpp"
 #include "core/failover/takeover.hpp"

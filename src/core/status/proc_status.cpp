@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
 #include "core/failover/takeover.hpp"
@@ -117,7 +118,7 @@ void run(Machine& m, const Invocation& call, const Asker& asker, bool events) {
 
 void status_command(Machine& m, const Invocation& call) {
   const auto& a = call.arguments;
-  const bool json = a.size() == 2 && same_word(a[1], "json");
+  const bool json = a.size() == 2 && equal_ignoring_case(a[1], "json");
   if (a.size() > 2 || (a.size() == 2 && !json))
     return m.reply(call.ticket, Reply::error("ERR syntax error, only JSON may follow STATUS"));
   run(m, call, {call.ticket, json, call.caller.resp < 3}, false);
@@ -129,7 +130,7 @@ void events_command(Machine& m, const Invocation& call) {
   for (std::size_t i = 1; i < call.arguments.size(); ++i) {
     const auto& word = call.arguments[i];
     const auto count = parse_integer(word);
-    if (same_word(word, "json") && !asker.json) {
+    if (equal_ignoring_case(word, "json") && !asker.json) {
       asker.json = true;
     } else if (count && *count > 0 && !counted) {
       asker.count = static_cast<std::size_t>(*count);

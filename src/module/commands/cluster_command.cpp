@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/overloaded.hpp"
+#include "base/text.hpp"
 #include "core/commands/command_table.hpp"
 #include "module/host.hpp"
 #include "module/server_api/databases.hpp"

@@ -3,8 +3,8 @@
 #include <memory>
 
 #include "base/hash.hpp"
+#include "base/text.hpp"
 #include "module/commands/glob.hpp"
-#include "module/filter/command_keys.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {

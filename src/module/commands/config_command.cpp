@@ -1,5 +1,6 @@
 #include "module/commands/config_command.hpp"
 
+#include "base/text.hpp"
 #include "module/commands/rewriting.hpp"
 #include "module/host.hpp"
 

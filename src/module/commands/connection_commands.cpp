@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/text.hpp"
 #include "module/commands/refused_commands.hpp"
 #include "module/host.hpp"
 #include "module/server_api/numbers.hpp"

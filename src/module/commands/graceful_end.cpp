@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "module/commands/rewriting.hpp"
-#include "module/filter/command_keys.hpp"
+#include "base/text.hpp"
+#include "core/protocol/info.hpp"
 
 namespace vswim::module {
 namespace {
@@ -113,7 +113,7 @@ bool GracefulEnd::tick(Instant now, bool postponed) {
 
 bool GracefulEnd::server_is_ending() const {
   const Reply info(api_, api_.Call(ctx_, "INFO", "c", "server"));
-  return !info_field(info.text(), "shutdown_in_milliseconds").empty();
+  return !core::info_value(info.text(), "shutdown_in_milliseconds").empty();
 }
 
 void GracefulEnd::set_mode(const std::string& value) const {

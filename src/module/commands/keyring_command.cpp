@@ -1,12 +1,10 @@
 #include "module/commands/keyring_command.hpp"
 
-#include "core/commands/command_table.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 
 namespace {
-
-using core::same_word;
 
 KeyringAnswer refuse(const std::string& reason) { return {core::Reply::error("ERR " + reason), false, ""}; }
 
@@ -69,7 +67,7 @@ KeyringAnswer install(Secrets& secrets, const std::function<SecretFile()>& read_
 KeyringAnswer keyring_command(const std::vector<std::string>& words, Secrets& secrets,
                               const KeyringView& view, const std::function<SecretFile()>& read_file) {
   const auto is = [&](std::size_t at, std::string_view word) {
-    return words.size() > at && same_word(words[at], word);
+    return words.size() > at && equal_ignoring_case(words[at], word);
   };
   const bool force = words.size() == 4 && is(3, "force");
   if (is(1, "list") && words.size() == 2) return {list(view), false, ""};

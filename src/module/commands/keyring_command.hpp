@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "core/commands/reply.hpp"
+#include "core/protocol/reply.hpp"
 #include "module/config/keyring_view.hpp"
 #include "module/config/secrets.hpp"
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/text.hpp"
 #include "module/host.hpp"
 
 namespace vswim::module {

@@ -3,9 +3,9 @@
 #include <memory>
 #include <utility>
 
+#include "base/text.hpp"
 #include "core/slots/slot_ranges.hpp"
 #include "core/slots/slots.hpp"
-#include "module/filter/command_keys.hpp"
 #include "module/host.hpp"
 
 namespace vswim::module {
@@ -45,7 +45,7 @@ void answer_migrate(Host& host, Ctx* ctx, const std::vector<String*>& words, boo
   core::MovingKeys keys;
   visit_moving_keys(arguments, [&](std::string_view key) { keys.names.emplace_back(key); });
   if (!keys.names.empty()) keys.slot = core::key_slot(keys.names.front());
-  const auto given = core::parse_number(api.text(words[timeout]), timeout_ms_max);
+  const auto given = parse_number(api.text(words[timeout]), timeout_ms_max);
   const auto patience = milliseconds(static_cast<std::int64_t>(given.value_or(0) > 0 ? *given : timeout_ms));
 
   const auto run = [&host, held](Ctx* replying, core::CommandTicket ticket, const core::Reply& reply) {

@@ -2,9 +2,9 @@
 
 #include <charconv>
 
+#include "base/text.hpp"
 #include "core/slots/slots.hpp"
 #include "module/commands/glob.hpp"
-#include "module/filter/command_keys.hpp"
 
 namespace vswim::module {
 namespace {

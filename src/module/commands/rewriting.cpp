@@ -2,8 +2,7 @@
 
 #include <algorithm>
 
-#include "module/config/arguments.hpp"
-#include "module/filter/command_keys.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 namespace {
@@ -67,16 +66,6 @@ bool concerns_rewritten_config(std::string_view pattern) {
   if (pattern.size() > pattern_bytes_max) return pattern.find('*') != std::string_view::npos;
   return matches(pattern, "cluster-enabled") || matches(pattern, "databases") ||
          matches(pattern, "cluster-databases");
-}
-
-std::string_view info_field(std::string_view text, std::string_view name) {
-  for (std::size_t at = text.find(name); at != std::string_view::npos; at = text.find(name, at + 1)) {
-    const std::size_t colon = at + name.size();
-    if ((at != 0 && text[at - 1] != '\n') || colon >= text.size() || text[colon] != ':') continue;
-    const std::size_t end = text.find('\r', colon);
-    return text.substr(colon + 1, end == std::string_view::npos ? end : end - colon - 1);
-  }
-  return {};
 }
 
 std::string without_settings(std::string_view file, const std::vector<std::string_view>& names) {

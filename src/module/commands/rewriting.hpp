@@ -20,9 +20,6 @@ std::string_view rewritten_config(std::string_view name);
 // Could this CONFIG GET pattern name one of the rewritten parameters?
 bool concerns_rewritten_config(std::string_view pattern);
 
-// The value of "<name>:<value>\r\n" in an INFO text; empty when absent.
-std::string_view info_field(std::string_view text, std::string_view name);
-
 // A configuration file without the lines that give these settings.
 std::string without_settings(std::string_view file, const std::vector<std::string_view>& names);
 

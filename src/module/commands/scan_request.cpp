@@ -2,9 +2,9 @@
 
 #include <charconv>
 
+#include "base/text.hpp"
 #include "core/slots/slot_tags.hpp"
 #include "module/commands/glob.hpp"
-#include "module/filter/command_keys.hpp"
 
 namespace vswim::module {
 namespace {

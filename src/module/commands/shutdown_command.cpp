@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "base/text.hpp"
 #include "module/host.hpp"
 
 namespace vswim::module {

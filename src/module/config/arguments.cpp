@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "base/text.hpp"
 #include "core/metadata.hpp"
-#include "module/filter/command_keys.hpp"
 
 namespace vswim::module {
 namespace {
@@ -94,18 +94,6 @@ bool parse_arguments(const std::vector<std::string_view>& arguments, OwnSettings
     if (!parse_argument(arguments[i], arguments[i + 1], settings, error)) return false;
   }
   return true;
-}
-
-std::vector<std::string_view> split_words(std::string_view text, std::string_view separators) {
-  std::vector<std::string_view> words;
-  while (true) {
-    const std::size_t start = text.find_first_not_of(separators);
-    if (start == std::string_view::npos) return words;
-    const std::size_t end = text.find_first_of(separators, start);
-    words.push_back(text.substr(start, end == std::string_view::npos ? end : end - start));
-    if (end == std::string_view::npos) return words;
-    text.remove_prefix(end);
-  }
 }
 
 namespace {

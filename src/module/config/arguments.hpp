@@ -153,6 +153,4 @@ bool parse_followed(std::string_view text, std::vector<core::ServerAddress>& ser
 // leading "-" marks an address that may be missing and is used only when nothing else is named.
 std::vector<std::string> parse_bind(std::string_view text);
 
-std::vector<std::string_view> split_words(std::string_view text, std::string_view separators = " \t,");
-
 }  // namespace vswim::module

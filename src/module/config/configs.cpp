@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/overloaded.hpp"
-#include "module/filter/command_keys.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "module/config/arguments.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 

@@ -6,11 +6,12 @@
 #include <sstream>
 #include <vector>
 
+#include "base/text.hpp"
+#include "core/protocol/info.hpp"
 #include "module/commands/rewriting.hpp"
 #include "module/config/bind_names.hpp"
 #include "module/config/warnings.hpp"
 #include "module/filter/access.hpp"
-#include "module/filter/command_keys.hpp"
 #include "module/keyspace/plain_strings.hpp"
 #include "module/replication/tls_socket.hpp"
 #include "runtime/replace_file.hpp"
@@ -249,7 +250,7 @@ std::string Settings::migration_obstacle() const {
 
 std::string Settings::configuration_path() const {
   const Reply server(api_, api_.Call(ctx_, "INFO", "c", "server"));
-  return std::string(info_field(server.text(), "config_file"));
+  return std::string(core::info_value(server.text(), "config_file"));
 }
 
 bool Settings::read_users() {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "module/filter/command_keys.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 namespace {

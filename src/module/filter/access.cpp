@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.hpp"
 #include "module/commands/cluster_command.hpp"
-#include "module/config/arguments.hpp"
 #include "seal/digest.hpp"
 
 namespace vswim::module {

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/text.hpp"
 #include "module/clients/client_table.hpp"
 #include "module/filter/command_keys.hpp"
 #include "module/filter/command_table.hpp"

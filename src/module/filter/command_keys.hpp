@@ -5,18 +5,10 @@
 #include <charconv>
 #include <string_view>
 
+#include "base/text.hpp"
 #include "module/filter/command_table.hpp"
 
 namespace vswim::module {
-
-inline bool equal_ignoring_case(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-  for (std::size_t i = 0; i < a.size(); ++i) {
-    const auto fold = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-    if (fold(a[i]) != fold(b[i])) return false;
-  }
-  return true;
-}
 
 // Index of the first key of a spec whose beginning is a keyword; 0 when the keyword is absent. A start_from
 // below zero counts from the end and searches backwards.

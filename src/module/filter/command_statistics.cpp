@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "module/config/arguments.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 namespace {

@@ -4,18 +4,17 @@
 #include <bit>
 #include <utility>
 
+#include "base/text.hpp"
 #include "module/filter/command_keys.hpp"
 #include "module/special_commands.hpp"
 
 namespace vswim::module {
 namespace {
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c; }
-
 // The name in lower case as a number. It has all of a name of up to eight letters.
 std::uint64_t number_of(std::string_view name) {
   std::uint64_t number = 0;
-  for (const char c : name) number = std::rotl(number, 8) ^ static_cast<std::uint8_t>(lower(c));
+  for (const char c : name) number = std::rotl(number, 8) ^ static_cast<std::uint8_t>(lower_case(c));
   return number;
 }
 
@@ -64,8 +63,7 @@ CommandTable::CommandTable() {
 
 void CommandTable::add(Command command) {
   if (command.typed.empty()) command.typed = command.name;
-  for (std::string* name : {&command.name, &command.typed})
-    std::transform(name->begin(), name->end(), name->begin(), lower);
+  for (std::string* name : {&command.name, &command.typed}) *name = lower_case(*name);
   if (command.typed.size() > name_bytes_max || commands_.size() >= commands_max) return;
   classify(command);
   command.typed_number = number_of(command.typed);

@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/text.hpp"
 #include "core/metadata.hpp"
 #include "module/commands/cluster_command.hpp"
 #include "module/commands/transaction_commands.hpp"
@@ -135,7 +136,7 @@ void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const 
 // keys are not known yet, so the command is left to fail, which keeps this server from taking over.
 void Filter::translate_slot_flush(std::uint64_t id, const Arguments& arguments) {
   if (arguments.count < 3 || !arguments.has(0, "cluster") || !arguments.has(1, "flushslot")) return;
-  const auto slot = core::parse_number(arguments[2], core::slot_count - 1);
+  const auto slot = parse_number(arguments[2], core::slot_count - 1);
   ClientInfo info;
   if (!slot || api.GetClientInfoById(&info, id) != api_ok || (info.flags & client_flag_multi) != 0) return;
   const auto keys = hooks.keys_of_slot(static_cast<core::Slot>(*slot));

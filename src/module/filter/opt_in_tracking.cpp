@@ -2,7 +2,7 @@
 
 #include <charconv>
 
-#include "module/filter/command_keys.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 

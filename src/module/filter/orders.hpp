@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string_view>
 
+#include "base/text.hpp"
 #include "module/filter/command_keys.hpp"
 #include "module/filter/command_table.hpp"
 #include "module/server_api/api.hpp"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "module/config/arguments.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 namespace {

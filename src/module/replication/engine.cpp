@@ -7,7 +7,6 @@
 #include <fstream>
 #include <utility>
 
-#include "module/commands/rewriting.hpp"
 #include "module/server_api/brief_setting.hpp"
 #include "module/server_api/databases.hpp"
 #include "module/server_api/info_number.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "module/filter/command_keys.hpp"
+#include "base/text.hpp"
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {

@@ -3,7 +3,7 @@
 #include <fstream>
 #include <sstream>
 
-#include "module/commands/rewriting.hpp"
+#include "core/protocol/info.hpp"
 #include "runtime/replace_file.hpp"
 
 namespace vswim::module {
@@ -58,7 +58,7 @@ std::optional<OrderlyEnd::Storage> OrderlyEnd::saved_to(const Api& api, Ctx* ctx
   const Reply info(api, api.Call(ctx, "INFO", "c", "persistence"));
   if (info.failed()) return std::nullopt;
   const auto is = [&](std::string_view field, std::string_view value) {
-    return info_field(info.text(), field) == value;
+    return core::info_value(info.text(), field) == value;
   };
   if (!is("aof_enabled", "0")) {
     forced |= may_force(api, ctx, "shutdown-on-sigterm") || may_force(api, ctx, "shutdown-on-sigint");

@@ -17,8 +17,9 @@
 #include <string_view>
 #include <utility>
 
+#include "core/protocol/reply_parser.hpp"
+#include "core/protocol/writer.hpp"
 #include "core/source/redis_6.hpp"
-#include "core/source/resp.hpp"
 #include "runtime/node.hpp"
 #include "runtime/thread_signals.hpp"
 

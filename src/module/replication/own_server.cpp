@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <utility>
 
-#include "core/source/resp.hpp"
+#include "core/protocol/reply_parser.hpp"
 
 namespace vswim::module {
 

@@ -14,8 +14,7 @@
 #include <memory>
 #include <utility>
 
-#include "core/commands/command_table.hpp"
-#include "module/config/arguments.hpp"
+#include "base/text.hpp"
 
 struct ssl_method_st;  // OpenSSL's
 
@@ -117,7 +116,7 @@ std::uint64_t refused_versions(const std::string& protocols) {
   std::uint64_t refused = 0;
   for (const auto& version : versions) {
     const bool wanted = std::ranges::any_of(
-        named, [&](std::string_view word) { return core::same_word(word, version.first); });
+        named, [&](std::string_view word) { return equal_ignoring_case(word, version.first); });
     if (!wanted) refused |= version.second;
   }
   return refused;

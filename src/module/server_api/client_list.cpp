@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "module/config/arguments.hpp"
+#include "base/text.hpp"
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {

@@ -7,7 +7,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "module/filter/command_keys.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 namespace {

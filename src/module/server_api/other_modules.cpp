@@ -1,6 +1,6 @@
 #include "module/server_api/other_modules.hpp"
 
-#include "module/config/arguments.hpp"
+#include "base/text.hpp"
 
 namespace vswim::module {
 namespace {

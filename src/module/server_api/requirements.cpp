@@ -2,7 +2,8 @@
 
 #include <initializer_list>
 
-#include "module/commands/rewriting.hpp"
+#include "base/text.hpp"
+#include "core/protocol/info.hpp"
 #include "module/filter/command_keys.hpp"
 #include "module/filter/command_table.hpp"
 #include "module/server_api/command_catalogue.hpp"
@@ -149,7 +150,7 @@ class SelfTest {
       }
     };
     const auto in_info = [](std::string_view text, std::string_view name) {
-      return !info_field(text, name).empty();
+      return !core::info_value(text, name).empty();
     };
     const auto in_list = [](std::string_view text, const std::string& name) {
       return (" " + std::string(text)).find(" " + name + "=") != std::string::npos;
@@ -199,7 +200,7 @@ std::string missing_replica_fields(std::string_view info) {
   std::string list;
   for (const char* name :
        {"master_link_status", "master_sync_in_progress", "slave_repl_offset", "master_host", "master_port"}) {
-    if (info_field(info, name).empty()) add(list, name);
+    if (core::info_value(info, name).empty()) add(list, name);
   }
   return list;
 }

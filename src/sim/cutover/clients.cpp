@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/protocol/info.hpp"
 #include "core/source/server_state.hpp"
 
 namespace vswim::sim {
@@ -13,9 +14,9 @@ constexpr Duration write_interval = milliseconds(4);
 
 // It is empty unless this server follows a primary of the source.
 std::string reported_lag(Node& node) {
-  return node.alive() ? std::string(core::source::info_value(node.core().info_text(node.clock_now()),
-                                                             "swim_follow_lag_ms"))
-                      : "";
+  return node.alive()
+             ? std::string(core::info_value(node.core().info_text(node.clock_now()), "swim_follow_lag_ms"))
+             : "";
 }
 
 }  // namespace

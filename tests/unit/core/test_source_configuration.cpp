@@ -2,9 +2,9 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
+#include "core/protocol/reply.hpp"
 #include "core/source/configuration.hpp"
 #include "core/source/redis_6.hpp"
-#include "core/source/resp.hpp"
 
 using namespace vswim::core;
 using namespace vswim::core::source;

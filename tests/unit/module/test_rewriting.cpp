@@ -1,5 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
+#include "core/protocol/info.hpp"
 #include "module/commands/graceful_end.hpp"
 #include "module/commands/rewriting.hpp"
 #include "module/config/server_settings.hpp"
@@ -44,7 +45,7 @@ TEST_CASE("settings are taken out of a configuration file by name", "[module]") 
 }
 
 ReplicationInfo replication_of(std::string_view info) {
-  return parse_replication([&](const std::string& name) { return info_field(info, name); });
+  return parse_replication([&](const std::string& name) { return core::info_value(info, name); });
 }
 
 TEST_CASE("INFO replication becomes what Core wants to know", "[module]") {

@@ -1,9 +1,9 @@
-#include "core/source/resp.hpp"
+#include "core/protocol/reply_parser.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "core/commands/command_table.hpp"
+#include "base/text.hpp"
 
 namespace vswim::core {
 
@@ -122,45 +122,6 @@ ParsedReply parse_reply(std::string_view bytes) {
     parsed.reply = Reply{};
   }
   return parsed;
-}
-
-std::string command_bytes(const std::vector<std::string>& words) {
-  std::string bytes = "*" + std::to_string(words.size()) + "\r\n";
-  for (const auto& word : words) bytes += "$" + std::to_string(word.size()) + "\r\n" + word + "\r\n";
-  return bytes;
-}
-
-std::string_view reply_text(const Reply& reply) {
-  if (const auto* simple = std::get_if<Reply::Simple>(&reply.value)) return simple->text;
-  if (const auto* bulk = std::get_if<Reply::Bulk>(&reply.value)) return bulk->text;
-  if (const auto* verbatim = std::get_if<Reply::Verbatim>(&reply.value)) return verbatim->text;
-  return {};
-}
-
-std::string_view reply_error(const Reply& reply) {
-  const auto* error = std::get_if<Reply::Error>(&reply.value);
-  return error == nullptr ? std::string_view{} : std::string_view(error->text);
-}
-
-std::vector<std::pair<const Reply*, const Reply*>> entries_of(const Reply& reply) {
-  std::vector<std::pair<const Reply*, const Reply*>> entries;
-  if (const auto* map = std::get_if<Reply::Map>(&reply.value)) {
-    for (const auto& [name, value] : map->entries) entries.emplace_back(&name, &value);
-  } else if (const auto* flat = std::get_if<Reply::Array>(&reply.value)) {
-    for (std::size_t i = 0; i + 1 < flat->size(); i += 2) entries.emplace_back(&(*flat)[i], &(*flat)[i + 1]);
-  }
-  return entries;
-}
-
-const Reply* value_of(const Reply& reply, std::string_view name) {
-  for (const auto& [key, value] : entries_of(reply)) {
-    if (reply_text(*key) == name) return value;
-  }
-  return nullptr;
-}
-
-bool is_plain(const Reply& reply) {
-  return reply_error(reply).find("cluster support disabled") != std::string_view::npos;
 }
 
 }  // namespace vswim::core

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -35,5 +36,15 @@ struct Reply {
   static Reply bulk(std::string text) { return {Bulk{std::move(text)}}; }
   static Reply integer(std::int64_t n) { return {n}; }
 };
+
+Reply::Array bulks(const std::vector<std::string>& words);
+
+// The text of a simple, bulk or verbatim reply; of others nothing.
+std::string_view reply_text(const Reply& reply);
+// Of an error, with its code; else empty.
+std::string_view reply_error(const Reply& reply);
+// Of a map, which is a flat array in the older protocol.
+std::vector<std::pair<const Reply*, const Reply*>> entries_of(const Reply& reply);
+const Reply* value_of(const Reply& reply, std::string_view name);  // null: it has none of that name
 
 }  // namespace vswim::core
