@@ -8,11 +8,11 @@
 #include <utility>
 #include <vector>
 
-#include "module/carry_out.hpp"
+#include "module/commands/carry_out.hpp"
 #include "module/config/configs.hpp"
 #include "module/host.hpp"
+#include "module/requirements.hpp"
 #include "module/server_api/other_modules.hpp"
-#include "module/server_api/requirements.hpp"
 
 namespace vswim::module {
 namespace {
@@ -37,7 +37,7 @@ int order(Ctx* ctx, String** arguments, int count) {
     std::swap(arguments[0], loaded->tried_word);
     return loaded->api.ReplyWithNull(ctx);
   }
-  carry_out(host(), ctx, arguments, count);
+  carry_out(host().command_context(), ctx, arguments, count);
   return api_ok;
 }
 

@@ -8,8 +8,10 @@
 
 #include "base/overloaded.hpp"
 #include "base/text.hpp"
+#include "module/commands/special_commands.hpp"
 #include "module/config/bind_names.hpp"
-#include "module/server_api/command_catalogue.hpp"
+#include "module/filter/command_catalogue.hpp"
+#include "module/server_api/databases.hpp"
 #include "runtime/randomness.hpp"
 #include "runtime/stand_in.hpp"
 
@@ -66,7 +68,8 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
       core_(settings_.for_core(), keys_.counts(), runtime::instant_now(), seeded()),
       engine_(api, ctx, log_, [this] { loop_.wake(); }),
       fence_(api, ctx, clients_, log_),
-      filter_(api, ctx, commands_, clients_, core_.routing(), situation_, fence_, access_, names_,
+      filter_(api, ctx, commands_, all_special_commands(), clients_, core_.routing(), situation_, fence_,
+              access_, names_,
               {[this](const ClientState& client) {
                  return core_.may_feed(runtime::instant_now(), engine_.followers.address_of(client.id));
                },
@@ -264,7 +267,8 @@ void Host::feed_core(Instant now) {
 void Host::report_engine(Instant now) {
   report_wanted_ = false;
   core::EngineReport report = engine_.report(now);
-  report.uses_other_databases = keys_.has_foreign_database && !slotless_ && !other_databases().empty();
+  report.uses_other_databases =
+      keys_.has_foreign_database && !slotless_ && !other_databases(api_, ctx_).empty();
   if (report.is_replica && report.refusal.empty() && settings_.replication_login_fails())
     report.refusal = "NOAUTH";
   report.rejected_writes =
@@ -449,52 +453,5 @@ void Host::arm(Instant now) {
 }
 
 // ---- what its commands ask for ----
-
-void Host::bring_up_to_date(std::string_view cluster_command) {
-  const auto is = [&](std::string_view name) { return equal_ignoring_case(cluster_command, name); };
-  if (node_ && is("info")) core_.on_traffic(info_.traffic());
-  if (settings_wanted_) apply_settings(runtime::instant_now());  // CONFIG SET in the same transaction
-  if (usage_.enabled() && is("slot-stats")) usage_.settle();
-  // They ask whether there are keys, of this moment: FLUSHALL may have come just before.
-  if ((is("reset") || is("replicate") || is("flushslots") || is("handover")) && actions_.empty())
-    report_engine(runtime::instant_now());
-}
-
-void Host::hold_migrations(std::optional<bool> pause, std::optional<bool> failover) {
-  core_.hold_migrations(runtime::instant_now(), pause, failover);
-  pump();
-}
-
-void Host::name_keys(core::CommandTicket ticket, core::MovingKeys keys, Duration patience) {
-  core_.move_keys(runtime::instant_now(), ticket, std::move(keys), patience);
-  pump();
-}
-
-void Host::run_named_migrate(Ctx* ctx, core::CommandTicket ticket, std::vector<String*>& words) {
-  if (!core_.keys_may_go(ticket)) return void(api_.ReplyWithError(ctx, Router::held_text));
-  const Answer answer = run_as_.run_in_server(ctx, words.data(), static_cast<int>(words.size()));
-  if (answer.reply() && api_.text(answer.reply()) == "NOKEY") {
-    core_.command_gone(ticket);
-  } else {
-    core_.keys_went(runtime::instant_now(), answer.error().empty());
-    confirmations_.await(0);  // the replicas are asked at once
-  }
-  pump();
-  answer.pass_on(ctx, run_as_.client_of(ctx));
-}
-
-void Host::reset_statistics() {
-  info_.reset();
-  usage_.reset();
-}
-
-// The heir is compared with the offset of the very last write: an older report would hand over without it.
-void Host::stop_serving(bool failover_asked) {
-  const Instant now = runtime::instant_now();
-  report_engine(now);
-  core_.begin_graceful_end(now, failover_asked);
-  pump();
-  arm(now);
-}
 
 }  // namespace vswim::module

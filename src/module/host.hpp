@@ -12,36 +12,38 @@
 
 #include "core/core.hpp"
 #include "module/clients/blocking.hpp"
-#include "module/clients/client_table.hpp"
 #include "module/clients/confirmations.hpp"
 #include "module/clients/detached_runs.hpp"
 #include "module/clients/held_clients.hpp"
 #include "module/clients/run_as.hpp"
 #include "module/clients/transactions.hpp"
 #include "module/clients/waiting_clients.hpp"
+#include "module/commands/bus_security.hpp"
 #include "module/commands/cluster_command.hpp"
 #include "module/commands/cluster_scan.hpp"
+#include "module/commands/command_context.hpp"
 #include "module/commands/graceful_end.hpp"
 #include "module/commands/info_command.hpp"
+#include "module/commands/key_listings.hpp"
 #include "module/commands/publications.hpp"
-#include "module/config/bus_security.hpp"
+#include "module/commands/slot_usage.hpp"
 #include "module/config/settings.hpp"
 #include "module/filter/access.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/filter/command_table.hpp"
 #include "module/filter/fence.hpp"
 #include "module/filter/filter.hpp"
 #include "module/filter/orders.hpp"
-#include "module/keyspace/key_listings.hpp"
 #include "module/keyspace/keyspace.hpp"
-#include "module/keyspace/slot_usage.hpp"
 #include "module/replication/engine.hpp"
 #include "module/replication/orderly_end.hpp"
-#include "module/replication/outside_client.hpp"
 #include "module/server_api/api.hpp"
+#include "module/server_api/databases.hpp"
 #include "module/server_api/log.hpp"
 #include "module/server_api/loop.hpp"
 #include "runtime/keeper.hpp"
 #include "runtime/node.hpp"
+#include "runtime/server_client.hpp"
 
 namespace vswim::module {
 
@@ -86,7 +88,6 @@ class Host {
   void emptied();
   void swapped();  // two databases
   void loading_changed(std::uint64_t what);
-  void refuse_slot_imports(const std::string& dump);
   void role_changed();
   void modules_changed();
   bool read_modules();  // Returns whether any other module is loaded.
@@ -100,53 +101,38 @@ class Host {
     orderly_end_.on_saving(what);
     engine_.on_saving(what, settings_.dump_path());
   }
-  bool abort_shutdown();  // False: none is being prepared.
   void shutting_down();
   bool has_ended() const { return ended_; }
 
-  // ---- its parts, for the commands that this module answers (special_commands.hpp, carry_out.hpp) ----
-  const Api& api() const { return api_; }
+  // ---- the parts to which entry.cpp passes other callbacks ----
+  const CommandContext& command_context() const { return command_context_; }
   const Log& log() const { return log_; }
   const Loop& loop() const { return loop_; }
-  const CommandTable& commands() const { return commands_; }
-  ClientTable& clients() { return clients_; }
   const core::RoutingTable& routing() const { return core_.routing(); }
   Keyspace& keyspace() { return keys_; }
-  Settings& settings() { return settings_; }
-  BusSecurity& bus_security() { return security_; }
-  Access& access() { return access_; }
   Filter& filter() { return filter_; }
   RunAs& run_as() { return run_as_; }
   DetachedRuns& detached() { return detached_; }
-  Transactions& transactions() { return transactions_; }
-  HeldClients& held() { return held_; }
   BlockingCommands& blocking() { return blocking_; }
   Confirmations& confirmations() { return confirmations_; }
   WaitingClients& waiting() { return waiting_; }
-  ClusterCommands& cluster_commands() { return cluster_; }
-  ClusterScan& cluster_scan() { return scan_; }
   InfoCommand& info() { return info_; }
-  Publications& publications() { return publications_; }
   GracefulEnd& graceful_end() { return graceful_; }
-
-  // ---- and what they ask for ----
-  // For this CLUSTER command, which has to see what was done just before it.
-  void bring_up_to_date(std::string_view cluster_command);
-  void hold_migrations(std::optional<bool> pause, std::optional<bool> failover);
-  void ask_outside(std::vector<core::ServerRequest> questions);
-  void reset_statistics();
-  std::string other_databases() const;  // how many keys are in which, above 0; empty: none
-  // MIGRATE (commands/migrate_command.hpp)
-  void name_keys(core::CommandTicket ticket, core::MovingKeys keys, Duration patience);
-  void run_named_migrate(Ctx* ctx, core::CommandTicket ticket, std::vector<String*>& words);
-  void stop_serving(bool failover_asked);
-  void close_client(std::uint64_t client) { api_.DeauthenticateAndCloseClient(ctx_, client); }
   // The deadline of the right to serve as primary; the beginning of time without that right.
   Instant lease_until() const {
     return core_.routing().primary_here ? Instant(core_.routing().lease_until) : Instant{};
   }
 
  private:
+  // ---- host_commands.cpp: what commands ask for (commands/command_context.hpp) ----
+  CommandContext make_command_context();
+  void bring_up_to_date(std::string_view cluster_command);
+  void run_named_migrate(Ctx* ctx, core::CommandTicket ticket, std::vector<String*>& words);
+  void stop_serving(bool failover_asked);
+  bool abort_shutdown();
+
+  void ask_outside(std::vector<core::ServerRequest> questions);
+  void refuse_slot_imports(const std::string& dump);
   bool start_node(std::string& error);
   void work(Instant now);
   void shut_down_on_signal(Instant now, int signal);
@@ -199,13 +185,14 @@ class Host {
   GracefulEnd graceful_;
   OrderlyEnd orderly_end_;
   std::string loaded_from_;  // Settings::dump_path() at the start
-  OutsideClient outside_{[this] { loop_.wake(); }};
+  runtime::ServerClient outside_{[this] { loop_.wake(); }};
   Loop loop_;
   runtime::Keeper keeper_;
   std::unique_ptr<runtime::Node> node_;
   BusSecurity security_;
   Publications publications_;
   InfoCommand info_;
+  const CommandContext command_context_ = make_command_context();
 
   std::vector<core::EngineAction> actions_;  // wait for before_sleep
   Instant spared_until_ = Instant::never();  // a change of role among them waits for who waits in CLUSTER

@@ -8,12 +8,13 @@
 #include <thread>
 #include <utility>
 
+#include "module/config/tls_settings.hpp"
+#include "module/filter/command_catalogue.hpp"
 #include "module/host.hpp"
 #include "module/replication/dump_header.hpp"
 #include "module/replication/own_server.hpp"
-#include "module/server_api/command_catalogue.hpp"
+#include "module/requirements.hpp"
 #include "module/server_api/other_modules.hpp"
-#include "module/server_api/requirements.hpp"
 
 namespace vswim::module {
 
@@ -33,9 +34,9 @@ void Host::apply_settings(Instant now) {
 
 void Host::ask_outside(std::vector<core::ServerRequest> questions) {
   const ServerSettings& server = settings_.server();
-  const OutsideClient::Credentials as_replica{std::string(server.text("primaryuser")),
-                                              std::string(server.text("primaryauth")),
-                                              TlsSettings::of_replicas(server)};
+  const runtime::ServerClient::Credentials as_replica{std::string(server.text("primaryuser")),
+                                                      std::string(server.text("primaryauth")),
+                                                      tls_as_replica(server)};
   for (auto& question : questions) {
     if (question.lane == core::ServerRequest::Lane::local) {
       outside_.answered(answer_here(api_, ctx_, question));
@@ -141,7 +142,10 @@ void Host::role_changed() {
 }
 
 bool Host::read_modules() {
-  auto modules = other_modules(api_, ctx_, commands_);
+  auto modules = other_modules(api_, ctx_, [this](std::string_view name) {
+    const Command* command = commands_.find(name);
+    return command == nullptr || command->write;
+  });
   const bool has_others = !modules.empty();
   settings_.set_modules(std::move(modules));
   settings_wanted_ = true;
@@ -154,14 +158,6 @@ void Host::modules_changed() {
   log_.warning(
       "the module 'search' asks the server for the cluster, which knows of none: it answers about this "
       "node's keys only");
-}
-
-bool Host::abort_shutdown() {
-  if (graceful_.state() != GracefulEnd::State::handing_over) return false;
-  graceful_.stay();
-  core_.cancel_graceful_end(runtime::instant_now());
-  loop_.wake();
-  return true;
 }
 
 // SHUTDOWN NOW, and a shutdown during a load or a script, come here without a handover. The vote must not end with this server all

@@ -57,15 +57,6 @@ void Host::slots_changed() {
   });
 }
 
-std::string Host::other_databases() const {
-  std::string text;
-  each_database(api_, ctx_, [&](int number, std::uint64_t keys) {
-    if (number != 0)
-      text += (text.empty() ? "" : ", ") + std::to_string(keys) + " in database " + std::to_string(number);
-  });
-  return text;
-}
-
 void Host::work_on_keys(Instant now) {
   keys_.index.step(ctx_, keys_.counts(), now);
   if (!slotless_) keys_.count_by_index();

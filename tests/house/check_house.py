@@ -31,6 +31,7 @@ EXTERNAL = {
     "asio": (r"(boost/)?asio(\.hpp|/)", r"src/runtime/|tests/unit/runtime/"),
     "flatbuffers": (r"flatbuffers/|generated/", r"src/wire/"),
     "libsodium": (r"sodium(\.h|/)", r"src/seal/"),
+    "OpenSSL": (r"openssl/", r"src/runtime/tls_socket"),
     "xxhash": (r"xxh", r"src/base/hash"),
     "spdlog": (r"(spdlog|fmt)/", r"src/(runtime|module)/"),
     "the module API": (r"(valkey|redis)module\.h", r"src/module/"),

@@ -11,11 +11,11 @@
 #include <unordered_map>
 #include <vector>
 
-#include "module/clients/client_table.hpp"
 #include "module/clients/confirmations.hpp"
 #include "module/clients/run_as.hpp"
 #include "module/clients/waiting_clients.hpp"
 #include "module/filter/access.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/answer.hpp"
 #include "module/server_api/api.hpp"
 

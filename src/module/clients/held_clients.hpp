@@ -14,12 +14,12 @@
 #include <vector>
 
 #include "base/time.hpp"
-#include "module/clients/client_table.hpp"
 #include "module/clients/confirmations.hpp"
 #include "module/clients/detached_runs.hpp"
 #include "module/clients/run_as.hpp"
 #include "module/clients/transactions.hpp"
 #include "module/clients/waiting_clients.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/filter/filter.hpp"
 #include "module/server_api/api.hpp"
 

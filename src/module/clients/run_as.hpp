@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "module/clients/client_table.hpp"
 #include "module/clients/waiting_clients.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/filter/command_table.hpp"
 #include "module/filter/filter.hpp"
 #include "module/filter/orders.hpp"

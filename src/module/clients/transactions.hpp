@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "module/clients/client_memory.hpp"
-#include "module/clients/client_table.hpp"
 #include "module/clients/detached_runs.hpp"
 #include "module/clients/run_as.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {

@@ -9,7 +9,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {

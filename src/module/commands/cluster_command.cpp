@@ -6,37 +6,18 @@
 #include "base/overloaded.hpp"
 #include "base/text.hpp"
 #include "core/commands/command_table.hpp"
-#include "module/host.hpp"
+#include "module/commands/command_context.hpp"
+#include "module/filter/cluster_forms.hpp"
 #include "module/server_api/databases.hpp"
 
 namespace vswim::module {
 
-bool is_cluster_command(std::string_view name) {
-  const auto parsed = core::parse_command({std::string(name)});
-  return equal_ignoring_case(name, "keyring") || parsed.error.find("unknown") == std::string::npos;
-}
-
-bool is_status_question(std::string_view name) {
-  return equal_ignoring_case(name, "status") || equal_ignoring_case(name, "events");
-}
-
-bool tells_of_cluster(const Arguments& arguments) {
-  constexpr std::string_view of_operators[] = {"addslotsrange", "disable", "enable",   "events",  "failover",
-                                               "follow",        "forget",  "handover", "keyring", "meet",
-                                               "replicate",     "reset",   "status"};
-  return std::ranges::none_of(of_operators, [&](std::string_view name) { return arguments.has(1, name); });
-}
-
 namespace {
 
-constexpr int detaches = 0x00090000;  // CLUSTER REPLICATE NO ONE comes with 9.0
-
-bool is_no_one(const Arguments& a) { return a.count == 4 && a.has(2, "no") && a.has(3, "one"); }
-
 // Between one data set and a cluster.
-std::string refusal_for_keys(Host& host, const Arguments& a) {
-  if (host.routing().slotless) {
-    const std::string keys = a.has(1, "enable") ? host.other_databases() : "";
+std::string refusal_for_keys(const CommandContext& context, const Arguments& a) {
+  if (context.routing.slotless) {
+    const std::string keys = a.has(1, "enable") ? other_databases(context.api, context.ctx) : "";
     return keys.empty() ? ""
                         : "ERR a cluster has database 0 only, and there are other keys: " + keys +
                               ". MOVE or delete them first";
@@ -46,25 +27,12 @@ std::string refusal_for_keys(Host& host, const Arguments& a) {
            "9.1.2 and later";
   const bool counts = a.has(1, "countkeysinslot") || a.has(1, "getkeysinslot") || a.has(1, "slot-stats") ||
                       a.has(1, "setslot");
-  return counts && host.keyspace().counters.guessed().any()
+  return counts && context.keyspace.counters.guessed().any()
              ? "TRYAGAIN the keys of each slot are still being counted"
              : "";
 }
 
 }  // namespace
-
-std::string cluster_refusal(const Arguments& arguments) {
-  // Two forms are longer here than in this release: with these words alone.
-  if (arguments.has(1, "replicate") && arguments.count > 3 && !is_no_one(arguments) &&
-      arguments.api.GetServerVersion() < detaches)
-    return "ERR wrong number of arguments for 'cluster|replicate' command";
-  if (arguments.has(1, "cancelslotmigrations") && arguments.count > 2 && !arguments.has(2, "all"))
-    return "ERR wrong number of arguments for 'cluster|cancelslotmigrations' command";
-  std::vector<std::string> words;
-  for (int i = 1; i < arguments.count; ++i) words.emplace_back(arguments[i]);
-  if (words.empty() || equal_ignoring_case(words.front(), "keyring")) return {};
-  return core::parse_command(words).error;
-}
 
 bool before_cluster(Filter& filter, const Call& call) {
   const std::string text = cluster_refusal(call.arguments);
@@ -72,23 +40,23 @@ bool before_cluster(Filter& filter, const Call& call) {
   return !text.empty();
 }
 
-void answer_cluster(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const std::string_view name = words.size() > 1 ? host.api().text(words[1]) : "";
-  if (equal_ignoring_case(name, "keyring")) return host.bus_security().answer_keyring(ctx, words);
+void answer_cluster(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const std::string_view name = words.size() > 1 ? context.api.text(words[1]) : "";
+  if (equal_ignoring_case(name, "keyring")) return context.bus_security.answer_keyring(ctx, words);
   std::vector<String*> list = words;
-  const Arguments arguments{host.api(), nullptr, static_cast<int>(list.size()), list.data()};
+  const Arguments arguments{context.api, nullptr, static_cast<int>(list.size()), list.data()};
   if (arguments.has(1, "replicate") && arguments.count > 3 && !is_no_one(arguments))
-    return void(host.api().ReplyWithError(ctx, core::subcommand_syntax_error(std::string(name)).c_str()));
-  if (const std::string refusal = refusal_for_keys(host, arguments); !refusal.empty())
-    return void(host.api().ReplyWithError(ctx, refusal.c_str()));
-  host.bring_up_to_date(name);
-  const std::uint64_t id = host.run_as().client_of(ctx);
-  const ClientState* client = host.clients().find(id);
-  if (!arguments.has(1, "flushslot") || client == nullptr || !host.filter().confirms(*client))
-    return host.cluster_commands().run(ctx, id, words);
-  if (host.confirmations().refuses())
-    return void(host.api().ReplyWithError(ctx, Confirmations::refused_text));
-  host.cluster_commands().run(ctx, id, words, [&host, id] { return host.confirmations().await(id); });
+    return void(context.api.ReplyWithError(ctx, core::subcommand_syntax_error(std::string(name)).c_str()));
+  if (const std::string refusal = refusal_for_keys(context, arguments); !refusal.empty())
+    return void(context.api.ReplyWithError(ctx, refusal.c_str()));
+  context.bring_up_to_date(name);
+  const std::uint64_t id = context.run_as.client_of(ctx);
+  const ClientState* client = context.clients.find(id);
+  if (!arguments.has(1, "flushslot") || client == nullptr || !context.filter.confirms(*client))
+    return context.cluster_commands.run(ctx, id, words);
+  if (context.confirmations.refuses())
+    return void(context.api.ReplyWithError(ctx, Confirmations::refused_text));
+  context.cluster_commands.run(ctx, id, words, [&context, id] { return context.confirmations.await(id); });
 }
 
 void send_reply(const Api& api, Ctx* ctx, const core::Reply& reply) {

@@ -12,28 +12,19 @@
 #include <vector>
 
 #include "core/core.hpp"
-#include "module/clients/client_table.hpp"
 #include "module/clients/confirmations.hpp"
 #include "module/clients/waiting_clients.hpp"
 #include "module/filter/call.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {
 
 class Filter;
-class Host;
+struct CommandContext;
 
-// Is it one of CLUSTER's, of whichever release?
-bool is_cluster_command(std::string_view subcommand);
-// STATUS and EVENTS, which no server has: for whoever may see CLUSTER INFO. SWIM.STATUS and SWIM.EVENTS are the
-// same.
-bool is_status_question(std::string_view subcommand);
-// Clients ask that to find out whether there is a cluster; operators say the rest to one data set, too.
-bool tells_of_cluster(const Arguments& arguments);
-// What is wrong with a CLUSTER command before anybody looks at the cluster, or empty.
-std::string cluster_refusal(const Arguments& arguments);
 bool before_cluster(Filter& filter, const Call& call);
-void answer_cluster(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_cluster(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);
 
 void send_reply(const Api& api, Ctx* ctx, const core::Reply& reply);
 

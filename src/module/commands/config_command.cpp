@@ -1,8 +1,8 @@
 #include "module/commands/config_command.hpp"
 
 #include "base/text.hpp"
+#include "module/commands/command_context.hpp"
 #include "module/commands/rewriting.hpp"
-#include "module/host.hpp"
 
 namespace vswim::module {
 
@@ -14,14 +14,14 @@ bool config_concerns_cluster(const core::RoutingTable& table, const Arguments& a
   return false;
 }
 
-void answer_config(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const Api& api = host.api();
+void answer_config(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const Api& api = context.api;
   const Reply reply(api, api.Call(ctx, "CONFIG", "vE", words.data() + 1, words.size() - 1));
   if (!reply.get()) return void(api.ReplyWithError(ctx, "ERR CONFIG failed"));
   if (reply.failed() || api.CallReplyType(reply.get()) != reply_type::array) {
     if (!reply.failed())
-      equal_ignoring_case(api.text(words[1]), "resetstat") ? host.reset_statistics()
-                                                           : host.settings().clean_configuration_file();
+      equal_ignoring_case(api.text(words[1]), "resetstat") ? context.reset_statistics()
+                                                           : context.settings.clean_configuration_file();
     return void(api.ReplyWithCallReply(ctx, reply.get()));
   }
   const std::size_t length = api.CallReplyLength(reply.get());

@@ -9,9 +9,9 @@
 
 namespace vswim::module {
 
-class Host;
+struct CommandContext;
 
 bool config_concerns_cluster(const core::RoutingTable& table, const Arguments& arguments);
-void answer_config(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_config(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);
 
 }  // namespace vswim::module

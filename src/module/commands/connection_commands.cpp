@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "base/text.hpp"
+#include "module/commands/command_context.hpp"
 #include "module/commands/refused_commands.hpp"
-#include "module/host.hpp"
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {
@@ -25,9 +25,9 @@ std::optional<std::int64_t> positive(std::string_view text) {
 
 }  // namespace
 
-void answer_asking(Host& host, Ctx* ctx, const std::vector<String*>&, bool) {
-  const Api& api = host.api();
-  if (ClientState* client = host.clients().find(api.GetClientId(ctx))) client->asking = true;
+void answer_asking(const CommandContext& context, Ctx* ctx, const std::vector<String*>&, bool) {
+  const Api& api = context.api;
+  if (ClientState* client = context.clients.find(api.GetClientId(ctx))) client->asking = true;
   api.ReplyWithSimpleString(ctx, "OK");
 }
 
@@ -51,11 +51,11 @@ bool before_readonly(Filter& filter, const Call& call) {
   return true;
 }
 
-void answer_readonly(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const Command* command = host.commands().find(host.api().text(words[0]));
-  if (ClientState* client = host.clients().find(host.api().GetClientId(ctx)))
+void answer_readonly(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const Command* command = context.commands.find(context.api.text(words[0]));
+  if (ClientState* client = context.clients.find(context.api.GetClientId(ctx)))
     set_readonly(*client, command && command->special == Special::readonly);
-  host.api().ReplyWithSimpleString(ctx, "OK");
+  context.api.ReplyWithSimpleString(ctx, "OK");
 }
 
 bool before_reset(Filter& filter, const Call& call) {
@@ -103,31 +103,31 @@ bool asks_for_clients(const core::RoutingTable&, const Arguments& arguments) {
 
 // The server tells what it ran last for each client, which may have been an order, and knows nothing of transactions of
 // this module.
-void answer_client_list(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const Api& api = host.api();
+void answer_client_list(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const Api& api = context.api;
   constexpr std::string_view no_database = "2147483647";  // the server has more than this cluster
   Strings asked(api);
   for (std::size_t i = 1; i < words.size(); ++i) {
     const std::string_view option = api.text(words[i - 1]), value = api.text(words[i]);
     const bool of_database = equal_ignoring_case(option, "db") || equal_ignoring_case(option, "not-db");
-    asked.add(of_database && !host.routing().slotless && is_other_database(value) ? no_database : value);
+    asked.add(of_database && !context.routing.slotless && is_other_database(value) ? no_database : value);
   }
   const Reply reply(api, api.Call(ctx, "CLIENT", "vE", asked.data(), asked.size()));
   if (reply.failed()) {
     constexpr std::string_view databases = "DB number should be between 0 and ";
     std::string error(reply.get() ? reply.text() : "ERR CLIENT LIST failed");
-    if (const std::size_t at = error.find(databases); at != error.npos && !host.routing().slotless)
+    if (const std::size_t at = error.find(databases); at != error.npos && !context.routing.slotless)
       error.replace(at + databases.size(), error.npos, "0");
     return void(api.ReplyWithError(ctx, error.c_str()));
   }
   constexpr std::string_view id = "id=", command = " cmd=", flags = " flags=";
-  const std::uint64_t in_exec = host.run_as().is_running() ? host.run_as().client_of(ctx) : 0;
+  const std::uint64_t in_exec = context.run_as.is_running() ? context.run_as.client_of(ctx) : 0;
   std::string text;
   for (std::string_view rest = reply.text(); !rest.empty();) {
     std::string_view line = rest.substr(0, rest.find('\n') + 1);  // each ends with one
     if (line.empty()) break;
     rest.remove_prefix(line.size());
-    const ClientState* client = host.clients().find(leading_number<std::uint64_t>(line.substr(id.size())));
+    const ClientState* client = context.clients.find(leading_number<std::uint64_t>(line.substr(id.size())));
     if (const std::size_t at = line.find(flags); client && at != line.npos) {
       const std::size_t end = line.find_first_not_of("OSMP", at + flags.size());
       const bool queues = client->own_transaction || client->id == in_exec;
@@ -194,9 +194,9 @@ bool before_wait(Filter& filter, const Call& call) {
   return true;
 }
 
-void answer_wait(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const auto number = [&](std::size_t i) { return positive(host.api().text(words[i])).value_or(0); };
-  host.confirmations().wait(ctx, number(1), milliseconds(number(2)));
+void answer_wait(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const auto number = [&](std::size_t i) { return positive(context.api.text(words[i])).value_or(0); };
+  context.confirmations.wait(ctx, number(1), milliseconds(number(2)));
 }
 
 bool before_acl(Filter& filter, const Call&) {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/text.hpp"
-#include "module/host.hpp"
+#include "module/commands/command_context.hpp"
 
 namespace vswim::module {
 
@@ -19,15 +19,15 @@ bool before_debug(Filter& filter, const Call& call) {
 }
 
 // DEBUG SLOTMIGRATION <PREVENT-PAUSE|PREVENT-FAILOVER> <0|1>
-void answer_debug(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const Api& api = host.api();
+void answer_debug(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const Api& api = context.api;
   const std::string_view which = words.size() == 4 ? api.text(words[2]) : "";
   const bool pause = equal_ignoring_case(which, "prevent-pause");
   if (!pause && !equal_ignoring_case(which, "prevent-failover"))
     return void(api.ReplyWithError(ctx, "ERR unknown subcommand of DEBUG SLOTMIGRATION"));
   const bool hold = std::atoi(std::string(api.text(words[3])).c_str()) != 0;
-  host.hold_migrations(pause ? std::optional(hold) : std::nullopt,
-                       pause ? std::nullopt : std::optional(hold));
+  context.hold_migrations(pause ? std::optional(hold) : std::nullopt,
+                          pause ? std::nullopt : std::optional(hold));
   api.ReplyWithSimpleString(ctx, "OK");
 }
 

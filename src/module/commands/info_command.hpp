@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "core/core.hpp"
-#include "module/clients/client_table.hpp"
 #include "module/clients/held_clients.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/filter/filter.hpp"
 #include "module/server_api/api.hpp"
 #include "runtime/node.hpp"

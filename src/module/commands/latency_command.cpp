@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "module/host.hpp"
+#include "module/commands/command_context.hpp"
 
 namespace vswim::module {
 namespace {
@@ -47,15 +47,15 @@ bool asks_for_histograms(const core::RoutingTable&, const Arguments& arguments) 
   return arguments.has(1, "histogram");
 }
 
-void answer_histograms(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const Api& api = host.api();
+void answer_histograms(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const Api& api = context.api;
   const Reply reply(api, api.Call(ctx, "LATENCY", "vE", words.data() + 1, words.size() - 1));
   if (reply.failed()) {
     return void(reply.get() ? api.ReplyWithCallReply(ctx, reply.get())
                             : api.ReplyWithError(ctx, "ERR LATENCY failed"));
   }
   Histograms all = read(api, reply.get());
-  host.filter().statistics.add_to(all);
+  context.filter.statistics.add_to(all);
   std::erase_if(all, [&](const auto& one) { return !is_asked_for(api, words, one.first); });
   api.ReplyWithMap(ctx, static_cast<long>(all.size()));
   for (const auto& [name, took] : all) {

@@ -11,9 +11,10 @@ struct RoutingTable;
 
 namespace vswim::module {
 
-class Host;
+struct CommandContext;
 
 bool asks_for_histograms(const core::RoutingTable& table, const Arguments& arguments);
-void answer_histograms(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_histograms(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words,
+                       bool asking);
 
 }  // namespace vswim::module

@@ -6,7 +6,7 @@
 #include "base/text.hpp"
 #include "core/slots/slot_ranges.hpp"
 #include "core/slots/slots.hpp"
-#include "module/host.hpp"
+#include "module/commands/command_context.hpp"
 
 namespace vswim::module {
 
@@ -38,8 +38,8 @@ bool names_keys_first(const core::RoutingTable& table, const Arguments& argument
   return named;
 }
 
-void answer_migrate(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const Api& api = host.api();
+void answer_migrate(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const Api& api = context.api;
   auto held = std::make_shared<HeldWords>(api, words);
   const Arguments arguments{api, nullptr, static_cast<int>(words.size()), held->list.data()};
   core::MovingKeys keys;
@@ -48,21 +48,21 @@ void answer_migrate(Host& host, Ctx* ctx, const std::vector<String*>& words, boo
   const auto given = parse_number(api.text(words[timeout]), timeout_ms_max);
   const auto patience = milliseconds(static_cast<std::int64_t>(given.value_or(0) > 0 ? *given : timeout_ms));
 
-  const auto run = [&host, held](Ctx* replying, core::CommandTicket ticket, const core::Reply& reply) {
+  const auto run = [&context, held](Ctx* replying, core::CommandTicket ticket, const core::Reply& reply) {
     if (std::holds_alternative<core::Reply::Error>(reply.value))
-      return send_reply(host.api(), replying, reply);
-    host.run_named_migrate(replying, ticket, held->list);
+      return send_reply(context.api, replying, reply);
+    context.run_named_migrate(replying, ticket, held->list);
   };
-  const bool asked = host.cluster_commands().ask(
-      ctx, host.run_as().client_of(ctx),
+  const bool asked = context.cluster_commands.ask(
+      ctx, context.run_as.client_of(ctx),
       [&](core::CommandTicket ticket, const core::Caller& caller) {
-        if (caller.can_block) host.name_keys(ticket, std::move(keys), patience);
+        if (caller.can_block) context.name_keys(ticket, std::move(keys), patience);
       },
       run);
   if (asked) return;
   // In a transaction, say: then the target takes it or says why not.
   const auto count = static_cast<int>(held->list.size());
-  host.run_as().run_in_server(ctx, held->list.data(), count).pass_on(ctx, host.run_as().client_of(ctx));
+  context.run_as.run_in_server(ctx, held->list.data(), count).pass_on(ctx, context.run_as.client_of(ctx));
 }
 
 }  // namespace vswim::module

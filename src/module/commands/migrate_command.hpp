@@ -13,9 +13,9 @@ struct RoutingTable;
 
 namespace vswim::module {
 
-class Host;
+struct CommandContext;
 
 bool names_keys_first(const core::RoutingTable& table, const Arguments& arguments);
-void answer_migrate(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_migrate(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);
 
 }  // namespace vswim::module

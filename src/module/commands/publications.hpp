@@ -10,9 +10,9 @@
 
 #include "contract/types.hpp"
 #include "module/clients/run_as.hpp"
-#include "module/clients/shard_subscribers.hpp"
 #include "module/commands/publish.hpp"
 #include "module/filter/router.hpp"
+#include "module/filter/shard_subscribers.hpp"
 #include "module/server_api/api.hpp"
 #include "module/server_api/log.hpp"
 #include "runtime/node.hpp"

@@ -5,6 +5,7 @@
 #include "base/text.hpp"
 #include "core/slots/slots.hpp"
 #include "module/commands/glob.hpp"
+#include "module/server_api/databases.hpp"
 
 namespace vswim::module {
 namespace {

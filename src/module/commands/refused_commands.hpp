@@ -10,7 +10,6 @@ namespace vswim::module {
 
 using CommandWords = std::vector<std::string_view>;
 
-constexpr int several_databases = 0x00090000;  // 9.0, of which this cluster has the first
 // The number of another one.
 bool is_other_database(std::string_view text);
 std::string refused_select(int server_version, const CommandWords& words);

@@ -20,7 +20,4 @@ std::string_view rewritten_config(std::string_view name);
 // Could this CONFIG GET pattern name one of the rewritten parameters?
 bool concerns_rewritten_config(std::string_view pattern);
 
-// A configuration file without the lines that give these settings.
-std::string without_settings(std::string_view file, const std::vector<std::string_view>& names);
-
 }  // namespace vswim::module

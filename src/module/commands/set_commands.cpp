@@ -1,7 +1,7 @@
 #include "module/commands/set_commands.hpp"
 
+#include "module/commands/command_context.hpp"
 #include "module/commands/transaction_commands.hpp"
-#include "module/host.hpp"
 
 namespace vswim::module {
 
@@ -67,20 +67,20 @@ bool before_role(Filter& filter, const Call& call) {
   return true;
 }
 
-void answer_role(Host& host, Ctx* ctx, const std::vector<String*>&, bool) {
-  const Api& api = host.api();
-  const std::string_view role = role_instead(host.filter());
+void answer_role(const CommandContext& context, Ctx* ctx, const std::vector<String*>&, bool) {
+  const Api& api = context.api;
+  const std::string_view role = role_instead(context.filter);
   if (role.empty()) return void(Answer(api, api.Call(ctx, "ROLE", "0E")).pass_on(ctx, api.GetClientId(ctx)));
   api.ReplyWithArray(ctx, 1);
   api.ReplyWithStringBuffer(ctx, role.data(), role.size());
 }
 
-void answer_failover(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  Strings name(host.api());
+void answer_failover(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  Strings name(context.api);
   name.add("handover");
   std::vector<String*> all = words;
   all.insert(all.begin() + 1, *name.data());
-  answer_cluster(host, ctx, all, false);
+  answer_cluster(context, ctx, all, false);
 }
 
 }  // namespace vswim::module

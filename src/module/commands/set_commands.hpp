@@ -9,7 +9,7 @@
 
 namespace vswim::module {
 
-class Host;
+struct CommandContext;
 
 std::string refused_without_cluster(int server_version, const std::vector<std::string_view>& words);
 std::string refused_replicaof_in_set(int server_version, const std::vector<std::string_view>& words);
@@ -22,8 +22,8 @@ bool before_exec_in_set(Filter& filter, const Call& call);
 // Load balancers and libraries find the primary by that word.
 std::string_view role_instead(const Filter& filter);
 bool before_role(Filter& filter, const Call& call);
-void answer_role(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_role(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);
 
-void answer_failover(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_failover(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);
 
 }  // namespace vswim::module

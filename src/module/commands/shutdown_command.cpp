@@ -5,7 +5,7 @@
 #include <string>
 
 #include "base/text.hpp"
-#include "module/host.hpp"
+#include "module/commands/command_context.hpp"
 
 namespace vswim::module {
 namespace {
@@ -38,30 +38,31 @@ bool before_shutdown(Filter& filter, const Call& call) {
   return true;
 }
 
-void answer_shutdown(Host& host, Ctx* ctx, const std::vector<String*>& arguments, bool) {
-  const Api& api = host.api();
+void answer_shutdown(const CommandContext& context, Ctx* ctx, const std::vector<String*>& arguments, bool) {
+  const Api& api = context.api;
   std::vector<std::string> words;
   for (std::size_t i = 1; i < arguments.size(); ++i) {
     const auto word = api.text(arguments[i]);
     if (!equal_ignoring_case(word, "safe")) words.emplace_back(word);  // the filter has seen to it that it is
   }
-  GracefulEnd& end = host.graceful_end();
+  GracefulEnd& end = context.graceful_end;
   if (words.size() == 1 && equal_ignoring_case(words.front(), "abort"))
-    return void(host.abort_shutdown() ? api.ReplyWithSimpleString(ctx, "OK")
-                                      : api.ReplyWithError(ctx, "ERR No shutdown in progress."));
+    return void(context.abort_shutdown() ? api.ReplyWithSimpleString(ctx, "OK")
+                                         : api.ReplyWithError(ctx, "ERR No shutdown in progress."));
   if (end.state() != GracefulEnd::State::running)
     return void(api.ReplyWithError(ctx, "ERR a shutdown is in progress already"));
   const std::uint64_t client = api.GetClientId(ctx);
   const auto stays = std::make_shared<bool>(false);
-  const bool waits = host.waiting().wait(ctx, {[&api, stays](Ctx* replying) {
-                                           if (*stays) api.ReplyWithError(replying, refused);
-                                           return *stays;
-                                         }});
-  end.begin(runtime::instant_now(), words, [&host, waits, client, stays] {
+  const bool waits = context.waiting.wait(ctx, {[&api, stays](Ctx* replying) {
+                                            if (*stays) api.ReplyWithError(replying, refused);
+                                            return *stays;
+                                          }});
+  end.begin(runtime::instant_now(), words, [&context, waits, client, stays] {
     *stays = true;
-    waits ? host.waiting().wake(client) : host.close_client(client);
+    waits ? context.waiting.wake(client)
+          : void(context.api.DeauthenticateAndCloseClient(context.ctx, client));
   });
-  host.stop_serving(failover_asked(words));
+  context.stop_serving(failover_asked(words));
 }
 
 }  // namespace vswim::module

@@ -8,9 +8,9 @@
 
 namespace vswim::module {
 
-class Host;
+struct CommandContext;
 
 bool before_shutdown(Filter& filter, const Call& call);
-void answer_shutdown(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_shutdown(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);
 
 }  // namespace vswim::module

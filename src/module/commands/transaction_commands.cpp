@@ -4,9 +4,9 @@
 #include <string>
 
 #include "module/clients/transactions.hpp"
-#include "module/commands/cluster_command.hpp"
 #include "module/commands/connection_commands.hpp"
 #include "module/commands/debug_command.hpp"
+#include "module/filter/cluster_forms.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {

@@ -3,17 +3,17 @@
 #include <string>
 #include <vector>
 
+#include "module/commands/command_context.hpp"
 #include "module/filter/command_keys.hpp"
-#include "module/host.hpp"
 #include "module/keyspace/key_scan.hpp"
 
 namespace vswim::module {
 
 bool copies_are_here(const core::RoutingTable& table, const Arguments&) { return table.copies.any(); }
 
-void answer_visible_keys(Host& host, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const Command* command = host.commands().find(host.api().text(words[0]));
-  VisibleKeys(host.api(), ctx, host.routing().copies, host.keyspace().counts()).run(command->name, words);
+void answer_visible_keys(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
+  const Command* command = context.commands.find(context.api.text(words[0]));
+  VisibleKeys(context.api, ctx, context.routing.copies, context.keyspace.counts()).run(command->name, words);
 }
 
 unsigned long long VisibleKeys::size() const {

@@ -14,10 +14,11 @@
 
 namespace vswim::module {
 
-class Host;
+struct CommandContext;
 
 bool copies_are_here(const core::RoutingTable& table, const Arguments& arguments);
-void answer_visible_keys(Host& host, Ctx* ctx, const std::vector<String*>& words, bool asking);
+void answer_visible_keys(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words,
+                         bool asking);
 
 class VisibleKeys {
  public:

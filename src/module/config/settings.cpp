@@ -8,12 +8,12 @@
 
 #include "base/text.hpp"
 #include "core/protocol/info.hpp"
-#include "module/commands/rewriting.hpp"
 #include "module/config/bind_names.hpp"
+#include "module/config/configuration_file.hpp"
+#include "module/config/tls_settings.hpp"
 #include "module/config/warnings.hpp"
-#include "module/filter/access.hpp"
 #include "module/keyspace/plain_strings.hpp"
-#include "module/replication/tls_socket.hpp"
+#include "module/server_api/users.hpp"
 #include "runtime/replace_file.hpp"
 #include "runtime/state_file.hpp"
 #include "seal/digest.hpp"
@@ -47,9 +47,11 @@ void add_replica_settings(const ServerSettings& server, core::Settings& settings
 }
 
 std::optional<sentinel::Stream> secure_stream(ssl_ctx_st& context, int socket) {
-  const auto tls = std::make_shared<TlsSocket>();
+  const auto tls = std::make_shared<runtime::TlsSocket>();
   if (!tls->accept(socket, context)) return std::nullopt;
-  const auto moved = [](const Transfer& tried) { return sentinel::Stream::Moved{tried.bytes, tried.wait}; };
+  const auto moved = [](const runtime::Transfer& tried) {
+    return sentinel::Stream::Moved{tried.bytes, tried.wait};
+  };
   return sentinel::Stream{[=](std::string_view bytes) { return moved(tls->send(bytes)); },
                           [=](char* into, std::size_t size) { return moved(tls->receive(into, size)); }};
 }
@@ -58,7 +60,7 @@ std::optional<sentinel::Stream> secure_stream(ssl_ctx_st& context, int socket) {
 decltype(sentinel::Settings::tls) sentinel_tls(const ServerSettings& server, const Log& log) {
   if (server.number("tls-port", 0) == 0) return nullptr;
   std::string error;
-  if (const auto context = tls_of_server(server, error))
+  if (const auto context = runtime::tls_server_context(tls_as_server(server), error))
     return [context](int socket) { return secure_stream(*context, socket); };
   log.warning("swim.sentinel-port cannot take the server's TLS settings: " + error);
   return nullptr;

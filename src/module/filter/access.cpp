@@ -4,7 +4,8 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "module/commands/cluster_command.hpp"
+#include "module/filter/cluster_forms.hpp"
+#include "module/server_api/users.hpp"
 #include "seal/digest.hpp"
 
 namespace vswim::module {
@@ -13,18 +14,6 @@ namespace {
 constexpr int tells_who_has_authenticated = 0x00090100;  // 9.1
 
 }  // namespace
-
-std::vector<std::string> rules_of(const Api& api, String* name) {
-  User* user = api.GetModuleUserFromUserName(name);
-  if (!user) return {};
-  String* rules = api.GetModuleUserACLString(user);
-  const auto parts = split_words(api.text(rules), " ");
-  std::vector<std::string> words;
-  if (std::ranges::count(parts, "on") > 0) words.assign(parts.begin(), parts.end());
-  api.FreeString(nullptr, rules);
-  api.FreeModuleUser(user);
-  return words;
-}
 
 bool Access::default_user_has(std::string_view word) const {
   String* name = api_.make("default");

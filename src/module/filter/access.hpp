@@ -8,13 +8,10 @@
 #include <string_view>
 #include <vector>
 
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {
-
-// The words of a user's ACL rules. There are none for a user who is switched off or does not exist.
-std::vector<std::string> rules_of(const Api& api, String* name);
 
 class Access {
  public:

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/text.hpp"
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/filter/command_keys.hpp"
 #include "module/filter/command_table.hpp"
 #include "module/server_api/api.hpp"

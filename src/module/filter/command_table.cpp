@@ -6,7 +6,6 @@
 
 #include "base/text.hpp"
 #include "module/filter/command_keys.hpp"
-#include "module/special_commands.hpp"
 
 namespace vswim::module {
 namespace {
@@ -16,6 +15,63 @@ std::uint64_t number_of(std::string_view name) {
   std::uint64_t number = 0;
   for (const char c : name) number = std::rotl(number, 8) ^ static_cast<std::uint8_t>(lower_case(c));
   return number;
+}
+
+constexpr std::pair<std::string_view, Special> special_names[] = {{"cluster", Special::cluster},
+                                                                  {scan_name, Special::cluster_scan},
+                                                                  {"info", Special::info},
+                                                                  {"config", Special::config},
+                                                                  {"dbsize", Special::keyspace},
+                                                                  {"keys", Special::keyspace},
+                                                                  {"scan", Special::keyspace},
+                                                                  {"randomkey", Special::keyspace},
+                                                                  {"debug", Special::debug},
+                                                                  {"shutdown", Special::shutdown},
+                                                                  {"publish", Special::publish},
+                                                                  {"spublish", Special::publish},
+                                                                  {"asking", Special::asking},
+                                                                  {"multi", Special::multi},
+                                                                  {"exec", Special::exec},
+                                                                  {"discard", Special::discard},
+                                                                  {"watch", Special::watch},
+                                                                  {"unwatch", Special::unwatch},
+                                                                  {"readonly", Special::readonly},
+                                                                  {"readwrite", Special::readwrite},
+                                                                  {"reset", Special::reset},
+                                                                  {"quit", Special::quit},
+                                                                  {"client", Special::client},
+                                                                  {"auth", Special::password},
+                                                                  {"hello", Special::password},
+                                                                  {"replconf", Special::replconf},
+                                                                  {"psync", Special::psync},
+                                                                  {"sync", Special::psync},
+                                                                  {"acl", Special::acl},
+                                                                  {"function", Special::functions},
+                                                                  {"select", Special::select},
+                                                                  {"swapdb", Special::swapdb},
+                                                                  {"move", Special::move},
+                                                                  {"copy", Special::copy},
+                                                                  {"sort", Special::sort},
+                                                                  {"sort_ro", Special::sort},
+                                                                  {"replicaof", Special::replicaof},
+                                                                  {"slaveof", Special::replicaof},
+                                                                  {"failover", Special::failover},
+                                                                  {"restore", Special::import_keys},
+                                                                  {"restore-asking", Special::import_keys},
+                                                                  {"migrate", Special::migrate},
+                                                                  {"flushall", Special::flush},
+                                                                  {"flushdb", Special::flush},
+                                                                  {"xread", Special::stream_read},
+                                                                  {"xreadgroup", Special::stream_read},
+                                                                  {"module", Special::module_load},
+                                                                  {"wait", Special::wait},
+                                                                  {"latency", Special::latency},
+                                                                  {"ping", Special::ping},
+                                                                  {"role", Special::role}};
+
+Special special_of(std::string_view name) {
+  const auto* found = std::ranges::find(special_names, name, [](const auto& entry) { return entry.first; });
+  return found == std::end(special_names) ? Special::none : found->second;
 }
 
 constexpr std::string_view writers_unflagged[] = {"eval",     "evalsha", "eval_ro",  "evalsha_ro", "fcall",

@@ -8,7 +8,7 @@
 #include <functional>
 
 #include "core/routing/fence_window.hpp"
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/api.hpp"
 #include "module/server_api/client_list.hpp"
 #include "module/server_api/log.hpp"

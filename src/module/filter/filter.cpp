@@ -5,10 +5,8 @@
 
 #include "base/text.hpp"
 #include "core/metadata.hpp"
-#include "module/commands/cluster_command.hpp"
-#include "module/commands/transaction_commands.hpp"
+#include "module/filter/cluster_forms.hpp"
 #include "module/server_api/answer.hpp"
-#include "module/special_commands.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {
@@ -34,9 +32,9 @@ bool may_run_script(const Command& command, ClientState& client) {
 
 }  // namespace
 
-Filter::Filter(const Api& server, Ctx* context, const CommandTable& commands, ClientTable& clients,
-               const core::RoutingTable& routing, const Situation& situation_now, Fence& the_fence,
-               Access& the_access, const OrderNames& names, Hooks the_hooks)
+Filter::Filter(const Api& server, Ctx* context, const CommandTable& commands, SpecialCommands specials,
+               ClientTable& clients, const core::RoutingTable& routing, const Situation& situation_now,
+               Fence& the_fence, Access& the_access, const OrderNames& names, Hooks the_hooks)
     : api(server),
       ctx(context),
       table(routing),
@@ -44,11 +42,12 @@ Filter::Filter(const Api& server, Ctx* context, const CommandTable& commands, Cl
       fence(the_fence),
       access(the_access),
       hooks(std::move(the_hooks)),
-      router(api, ctx, commands, table, situation, fence, hooks.silently_changed, hooks.arrives),
+      router(api, ctx, commands, specials, table, situation, fence, hooks.silently_changed, hooks.arrives),
       replacement(api, ctx, access, names, router, statistics),
       inner(api, ctx, commands, table, situation, access, router, replacement),
       tracking(api),
       commands_(commands),
+      specials_(specials),
       clients_(clients) {}
 
 // Nearly all commands end at passes_at_once().
@@ -77,7 +76,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
     end_own_transaction(*client);  // whatever EXEC was answered
   if (client->own_transaction) {
     client->aborted |= left_over == Order::queue;
-    return in_own_transaction(*this, call);
+    return specials_.in_own_transaction(*this, call);
   }
   if (!command) return;
   if (table.slotless && !by_own_name) return in_set(call);
@@ -213,7 +212,7 @@ bool Filter::passes_at_once(const Call& call) {
 bool Filter::is_treated(const Call& call) {
   const Command& command = call.command;
   if (command.special == Special::none) return false;
-  const SpecialCommand& special = special_command(command.special, table.slotless);
+  const SpecialCommand& special = specials_.find(command.special, table.slotless);
   if (special.refused && !command.has_keys()) {
     const std::string text = router.refusal_of(command, call.arguments);
     if (!text.empty()) return replacement.fail(call, text), true;

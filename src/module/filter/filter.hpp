@@ -11,11 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "module/clients/client_table.hpp"
-#include "module/clients/shard_subscribers.hpp"
-#include "module/clients/step_down.hpp"
 #include "module/filter/access.hpp"
 #include "module/filter/call.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/filter/command_statistics.hpp"
 #include "module/filter/fence.hpp"
 #include "module/filter/inner_commands.hpp"
@@ -23,6 +21,8 @@
 #include "module/filter/orders.hpp"
 #include "module/filter/replacement.hpp"
 #include "module/filter/router.hpp"
+#include "module/filter/shard_subscribers.hpp"
+#include "module/filter/step_down.hpp"
 
 namespace vswim::module {
 
@@ -49,9 +49,9 @@ class Filter {
     std::uint64_t evicted = 0;  // clients, for what they had queued in MULTI
   };
 
-  Filter(const Api& api, Ctx* ctx, const CommandTable& commands, ClientTable& clients,
-         const core::RoutingTable& table, const Situation& situation, Fence& fence, Access& access,
-         const OrderNames& names, Hooks hooks);
+  Filter(const Api& api, Ctx* ctx, const CommandTable& commands, SpecialCommands specials,
+         ClientTable& clients, const core::RoutingTable& table, const Situation& situation, Fence& fence,
+         Access& access, const OrderNames& names, Hooks hooks);
 
   void on_command(FilterCtx* filter) {
     api.calls == 0 ? look_at(filter, false) : on_command_during_call(filter);
@@ -165,6 +165,7 @@ class Filter {
   void note_subscription(const Call& call);
 
   const CommandTable& commands_;
+  SpecialCommands specials_;
   ClientTable& clients_;
   int calls_ = 0;  // this module's Calls under way that the filter has to look into
   std::uint64_t stream_ = 0;

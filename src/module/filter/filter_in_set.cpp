@@ -1,6 +1,6 @@
 // The filter where clients know nothing of slots (swim.slots no). No key can be elsewhere, so none is looked at, and the server runs
 // transactions, blocking commands and PUBLISH itself. What is left is the lease, and replies that wait for replicas.
-#include "module/commands/cluster_command.hpp"
+#include "module/filter/cluster_forms.hpp"
 #include "module/filter/filter.hpp"
 #include "runtime/node.hpp"
 

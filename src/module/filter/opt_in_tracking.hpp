@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {

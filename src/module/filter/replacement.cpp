@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <string>
 
-#include "module/commands/cluster_command.hpp"
+#include "module/filter/cluster_forms.hpp"
 #include "module/server_api/client_list.hpp"
 
 namespace vswim::module {

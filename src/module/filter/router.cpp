@@ -4,9 +4,8 @@
 #include <utility>
 
 #include "core/routing/open_slots.hpp"
-#include "module/commands/cluster_command.hpp"
-#include "module/commands/refused_commands.hpp"
-#include "module/special_commands.hpp"
+#include "module/filter/cluster_forms.hpp"
+#include "module/server_api/databases.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {
@@ -327,7 +326,7 @@ std::string Router::refusal_of(const Command& command, const Arguments& argument
   if (command.script) {
     if (!table_.slotless && traits_of(command, arguments).no_cluster)
       text = "ERR Can not run script on cluster, 'no-cluster' flag is set.";
-  } else if (const auto refused = special_command(command.special, table_.slotless).refused) {
+  } else if (const auto refused = specials_.find(command.special, table_.slotless).refused) {
     text = refused(api_.GetServerVersion(), arguments.words());
   }
   if (!text.empty()) ++counters_.refused;
@@ -335,7 +334,7 @@ std::string Router::refusal_of(const Command& command, const Arguments& argument
 }
 
 bool Router::is_answered_here(const Command& command, const Arguments& arguments) {
-  const auto ours = special_command(command.special, table_.slotless).ours;
+  const auto ours = specials_.find(command.special, table_.slotless).ours;
   return ours && ours(table_, arguments);
 }
 

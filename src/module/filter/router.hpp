@@ -12,6 +12,7 @@
 #include "module/filter/call.hpp"
 #include "module/filter/fence.hpp"
 #include "module/filter/script_flags.hpp"
+#include "module/filter/special_command.hpp"
 #include "module/keyspace/keys_here.hpp"
 
 namespace vswim::module {
@@ -49,12 +50,14 @@ class Router {
 
   // `silently_changed` hears of keys that a command may change without a notification. `arrives`: whether a key is a copy
   // that its source still has (HeldClients).
-  Router(const Api& api, Ctx* ctx, const CommandTable& commands, const core::RoutingTable& table,
-         const Situation& situation, Fence& fence, std::function<void(std::string_view)> silently_changed,
+  Router(const Api& api, Ctx* ctx, const CommandTable& commands, SpecialCommands specials,
+         const core::RoutingTable& table, const Situation& situation, Fence& fence,
+         std::function<void(std::string_view)> silently_changed,
          std::function<bool(std::string_view)> arrives)
       : api_(api),
         ctx_(ctx),
         commands_(commands),
+        specials_(specials),
         table_(table),
         situation_(situation),
         fence_(fence),
@@ -121,6 +124,7 @@ class Router {
   const Api& api_;
   Ctx* ctx_;
   const CommandTable& commands_;
+  SpecialCommands specials_;
   const core::RoutingTable& table_;
   const Situation& situation_;
   Fence& fence_;

@@ -2,10 +2,13 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {
+
+constexpr int several_databases = 0x00090000;  // 9.0, of which this cluster has the first
 
 // visit(number, keys) for each that has some. `ctx` is in database 0 before and after.
 template <class Visit>
@@ -26,6 +29,16 @@ inline bool notifications_select(const Api& api) {
 inline int database_of(const Api& api, std::uint64_t client) {
   ClientInfo info;
   return api.GetClientInfoById(&info, client) == api_ok ? info.database : 0;
+}
+
+// Says how many keys each database above 0 has. It is empty if they have none.
+inline std::string other_databases(const Api& api, Ctx* ctx) {
+  std::string text;
+  each_database(api, ctx, [&](int number, std::uint64_t keys) {
+    if (number != 0)
+      text += (text.empty() ? "" : ", ") + std::to_string(keys) + " in database " + std::to_string(number);
+  });
+  return text;
 }
 
 }  // namespace vswim::module

@@ -1,10 +1,11 @@
 // What the server tells about the other modules that it has loaded.
 #pragma once
 
+#include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
-#include "module/filter/command_table.hpp"
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {
@@ -18,7 +19,9 @@ struct OtherModule {
   bool is_unsafe_to_migrate = false;
 };
 
+using MayWrite = std::function<bool(std::string_view command)>;
+
 // The server's own module for Lua is left out.
-std::vector<OtherModule> other_modules(const Api& api, Ctx* ctx, const CommandTable& commands);
+std::vector<OtherModule> other_modules(const Api& api, Ctx* ctx, const MayWrite& may_write);
 
 }  // namespace vswim::module

@@ -3,7 +3,7 @@
 #include <set>
 
 #include "base/rng.hpp"
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/server_api/client_list.hpp"
 
 using namespace vswim;

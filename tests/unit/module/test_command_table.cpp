@@ -1,8 +1,8 @@
 #include <catch2/catch_test_macros.hpp>
 
+#include "module/commands/special_commands.hpp"
 #include "module/filter/command_keys.hpp"
 #include "module/filter/command_table.hpp"
-#include "module/special_commands.hpp"
 
 using namespace vswim::module;
 

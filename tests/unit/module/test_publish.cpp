@@ -1,8 +1,8 @@
 #include <catch2/catch_test_macros.hpp>
 #include <string>
 
-#include "module/clients/shard_subscribers.hpp"
 #include "module/commands/publish.hpp"
+#include "module/filter/shard_subscribers.hpp"
 
 using namespace vswim;
 using namespace vswim::module;

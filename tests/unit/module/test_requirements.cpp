@@ -1,6 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
-#include "module/server_api/requirements.hpp"
+#include "module/requirements.hpp"
 
 using namespace vswim::module;
 

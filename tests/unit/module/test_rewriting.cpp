@@ -3,6 +3,7 @@
 #include "core/protocol/info.hpp"
 #include "module/commands/graceful_end.hpp"
 #include "module/commands/rewriting.hpp"
+#include "module/config/configuration_file.hpp"
 #include "module/config/server_settings.hpp"
 #include "module/replication/engine.hpp"
 

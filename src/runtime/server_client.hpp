@@ -15,17 +15,17 @@
 #include <vector>
 
 #include "core/source/requests.hpp"
-#include "module/replication/tls_socket.hpp"
+#include "runtime/tls_socket.hpp"
 
-namespace vswim::module {
+namespace vswim::runtime {
 
-class OutsideClient {
+class ServerClient {
  public:
   // `wake`, from any thread: there is an answer.
-  explicit OutsideClient(std::function<void()> wake) : wake_(std::move(wake)) {}
-  ~OutsideClient();
-  OutsideClient(const OutsideClient&) = delete;
-  OutsideClient& operator=(const OutsideClient&) = delete;
+  explicit ServerClient(std::function<void()> wake) : wake_(std::move(wake)) {}
+  ~ServerClient();
+  ServerClient(const ServerClient&) = delete;
+  ServerClient& operator=(const ServerClient&) = delete;
 
   // As replicas do it (primaryuser, primaryauth, tls-replication); without a password as nobody in particular.
   struct Credentials {
@@ -56,4 +56,4 @@ class OutsideClient {
   bool ends_ = false;
 };
 
-}  // namespace vswim::module
+}  // namespace vswim::runtime

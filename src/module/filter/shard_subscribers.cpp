@@ -1,4 +1,4 @@
-#include "module/clients/shard_subscribers.hpp"
+#include "module/filter/shard_subscribers.hpp"
 
 #include <algorithm>
 

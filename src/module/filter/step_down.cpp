@@ -1,4 +1,4 @@
-#include "module/clients/step_down.hpp"
+#include "module/filter/step_down.hpp"
 
 #include <algorithm>
 #include <utility>

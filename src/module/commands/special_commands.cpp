@@ -1,6 +1,9 @@
-#include "module/special_commands.hpp"
+#include "module/commands/special_commands.hpp"
+
+#include <array>
 
 #include "module/commands/cluster_command.hpp"
+#include "module/commands/command_context.hpp"
 #include "module/commands/config_command.hpp"
 #include "module/commands/connection_commands.hpp"
 #include "module/commands/debug_command.hpp"
@@ -11,7 +14,6 @@
 #include "module/commands/shutdown_command.hpp"
 #include "module/commands/transaction_commands.hpp"
 #include "module/commands/visible_keys.hpp"
-#include "module/host.hpp"
 
 namespace vswim::module {
 namespace {
@@ -26,109 +28,89 @@ constexpr SpecialCommand special_commands[] = {
 
     // ---- answered by this module: the server has no such command, or knows of no cluster ----
     {.kind = Special::cluster,
-     .names = {"cluster"},
      .before = before_cluster,
      .ours = always,
      .answer = answer_cluster,
      .counted = true},
     {.kind = Special::cluster_scan,
-     .names = {scan_name},
      .ours = always,
-     .answer = [](Host& host, Ctx* ctx, const Words& words,
-                  bool asking) { host.cluster_scan().run(ctx, words, asking); },
+     .answer = [](const CommandContext& context, Ctx* ctx, const Words& words,
+                  bool asking) { context.cluster_scan.run(ctx, words, asking); },
      .counted = true},
     {.kind = Special::info,
-     .names = {"info"},
      .ours = always,
-     .answer = [](Host& host, Ctx* ctx, const Words& words, bool) { host.info().answer(ctx, words); }},
-    {.kind = Special::config, .names = {"config"}, .ours = config_concerns_cluster, .answer = answer_config},
-    {.kind = Special::keyspace,
-     .names = {"dbsize", "keys", "scan", "randomkey"},
-     .ours = copies_are_here,
-     .answer = answer_visible_keys},
+     .answer = [](const CommandContext& context, Ctx* ctx, const Words& words,
+                  bool) { context.info.answer(ctx, words); }},
+    {.kind = Special::config, .ours = config_concerns_cluster, .answer = answer_config},
+    {.kind = Special::keyspace, .ours = copies_are_here, .answer = answer_visible_keys},
     {.kind = Special::debug,
-     .names = {"debug"},
      .before = before_debug,
      .ours = is_debug_slotmigration,
      .answer = answer_debug,
      .counted = true},
     {.kind = Special::shutdown,  // hands over first
-     .names = {"shutdown"},
      .before = before_shutdown,
      .answer = answer_shutdown,
      .counted = true},
     {.kind = Special::publish,  // where the server cannot publish it now (Filter::on_publish)
-     .names = {"publish", "spublish"},
-     .answer = [](Host& host, Ctx* ctx, const Words& words,
-                  bool asking) { host.publications().answer(ctx, words, asking); }},
-    {.kind = Special::asking, .names = {"asking"}, .ours = alone, .answer = answer_asking, .counted = true},
+     .answer = [](const CommandContext& context, Ctx* ctx, const Words& words,
+                  bool asking) { context.publications.answer(ctx, words, asking); }},
+    {.kind = Special::asking, .ours = alone, .answer = answer_asking, .counted = true},
 
     // ---- transactions: the server cannot answer a command inside of its MULTI with MOVED ----
-    {.kind = Special::multi, .names = {"multi"}, .before = before_multi, .counted = true},
-    {.kind = Special::exec, .names = {"exec"}, .before = before_exec, .counted = true},
-    {.kind = Special::discard, .names = {"discard"}, .before = before_discard, .counted = true},
-    {.kind = Special::watch, .names = {"watch"}, .before = before_watch},
-    {.kind = Special::unwatch, .names = {"unwatch"}, .before = before_unwatch},
+    {.kind = Special::multi, .before = before_multi, .counted = true},
+    {.kind = Special::exec, .before = before_exec, .counted = true},
+    {.kind = Special::discard, .before = before_discard, .counted = true},
+    {.kind = Special::watch, .before = before_watch},
+    {.kind = Special::unwatch, .before = before_unwatch},
 
     // ---- what changes a connection, or what is known of it ----
-    {.kind = Special::readonly, .names = {"readonly"}, .before = before_readonly, .answer = answer_readonly},
-    {.kind = Special::readwrite,
-     .names = {"readwrite"},
-     .before = before_readonly,
-     .answer = answer_readonly},
-    {.kind = Special::reset, .names = {"reset"}, .before = before_reset},
-    {.kind = Special::quit, .names = {"quit"}},
+    {.kind = Special::readonly, .before = before_readonly, .answer = answer_readonly},
+    {.kind = Special::readwrite, .before = before_readonly, .answer = answer_readonly},
+    {.kind = Special::reset, .before = before_reset},
+    {.kind = Special::quit},
     {.kind = Special::client,
-     .names = {"client"},
      .before = before_client,
      .ours = asks_for_clients,
      .answer = answer_client_list},
-    {.kind = Special::password, .names = {"auth", "hello"}, .before = before_password},
-    {.kind = Special::replconf, .names = {"replconf"}, .before = before_replconf},
-    {.kind = Special::psync, .names = {"psync", "sync"}, .before = before_psync},
-    {.kind = Special::acl, .names = {"acl"}, .before = before_acl},
-    {.kind = Special::functions, .names = {"function"}, .before = before_function},
+    {.kind = Special::password, .before = before_password},
+    {.kind = Special::replconf, .before = before_replconf},
+    {.kind = Special::psync, .before = before_psync},
+    {.kind = Special::acl, .before = before_acl},
+    {.kind = Special::functions, .before = before_function},
 
     // ---- what a member of a cluster does not run ----
-    {.kind = Special::select, .names = {"select"}, .refused = refused_select},
-    {.kind = Special::swapdb, .names = {"swapdb"}, .refused = refused_swapdb},
-    {.kind = Special::move, .names = {"move"}, .refused = refused_move},
-    {.kind = Special::copy, .names = {"copy"}, .refused = refused_copy},
-    {.kind = Special::sort, .names = {"sort", "sort_ro"}, .refused = refused_sort},
-    {.kind = Special::replicaof, .names = {"replicaof", "slaveof"}, .refused = refused_replicaof},
-    {.kind = Special::failover,
-     .names = {"failover"},
-     .refused = refused_failover,
-     .answer = answer_failover,
-     .counted = true},
+    {.kind = Special::select, .refused = refused_select},
+    {.kind = Special::swapdb, .refused = refused_swapdb},
+    {.kind = Special::move, .refused = refused_move},
+    {.kind = Special::copy, .refused = refused_copy},
+    {.kind = Special::sort, .refused = refused_sort},
+    {.kind = Special::replicaof, .refused = refused_replicaof},
+    {.kind = Special::failover, .refused = refused_failover, .answer = answer_failover, .counted = true},
 
     // ---- what the routing asks for ----
-    {.kind = Special::import_keys, .names = {"restore", "restore-asking"}},
-    {.kind = Special::migrate, .names = {"migrate"}, .ours = names_keys_first, .answer = answer_migrate},
-    {.kind = Special::flush, .names = {"flushall", "flushdb"}},
-    {.kind = Special::stream_read, .names = {"xread", "xreadgroup"}},
-    {.kind = Special::module_load, .names = {"module"}},
+    {.kind = Special::import_keys},
+    {.kind = Special::migrate, .ours = names_keys_first, .answer = answer_migrate},
+    {.kind = Special::flush},
+    {.kind = Special::stream_read},
+    {.kind = Special::module_load},
 
     // ---- what no failover may lose ----
-    {.kind = Special::wait, .names = {"wait"}, .before = before_wait, .answer = answer_wait},
+    {.kind = Special::wait, .before = before_wait, .answer = answer_wait},
 
     // ---- what the server counts by the names of orders ----
-    {.kind = Special::latency,
-     .names = {"latency"},
-     .ours = asks_for_histograms,
-     .answer = answer_histograms},
+    {.kind = Special::latency, .ours = asks_for_histograms, .answer = answer_histograms},
 
     // ---- what a replica sends first: it gives up if that is answered with MISCONF ----
     {.kind = Special::ping,
-     .names = {"ping"},
      .ours = [](const core::RoutingTable& table,
                 const Arguments& arguments) { return table.admits_replicas && arguments.count == 1; },
-     .answer = [](Host& host, Ctx* ctx, const Words&,
-                  bool) { host.api().ReplyWithSimpleString(ctx, "PONG"); },
+     .answer = [](const CommandContext& context, Ctx* ctx, const Words&,
+                  bool) { context.api.ReplyWithSimpleString(ctx, "PONG"); },
      .counted = true},
 
     // ---- in one data set only ----
-    {.kind = Special::role, .names = {"role"}, .answer = answer_role},
+    {.kind = Special::role, .answer = answer_role},
 };
 
 // What is otherwise in one data set. An entry without more is the server's own command there.
@@ -170,13 +152,6 @@ const SpecialCommand& special_command(Special kind, bool in_set) {
   return (in_set ? in_sets.data() : special_commands)[static_cast<std::size_t>(kind)];
 }
 
-Special special_of(std::string_view name) {
-  for (const SpecialCommand& special : special_commands) {
-    for (const std::string_view one : special.names) {
-      if (!one.empty() && one == name) return special.kind;
-    }
-  }
-  return Special::none;
-}
+SpecialCommands all_special_commands() { return {special_command, in_own_transaction}; }
 
 }  // namespace vswim::module

@@ -5,23 +5,24 @@
 
 #include <cstddef>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
-
-#include "module/config/server_settings.hpp"
 
 struct ssl_ctx_st;  // OpenSSL's
 struct ssl_st;      // OpenSSL's
 
-namespace vswim::module {
+namespace vswim::runtime {
 
 struct TlsSettings {  // files as the server names them
   std::string certificate, key, key_password, authorities, authorities_folder;
   std::string protocols, ciphers, ciphersuites;
   friend bool operator==(const TlsSettings&, const TlsSettings&) = default;
-  static std::optional<TlsSettings> of_replicas(
-      const ServerSettings& server);  // none: they speak without TLS
+};
+
+struct TlsServerSettings {
+  TlsSettings common;
+  std::string auth_clients;  // yes, no or optional
+  bool prefers_own_ciphers = false;
 };
 
 struct Transfer {       // what came of one try to send, to receive or to shake hands
@@ -31,7 +32,7 @@ struct Transfer {       // what came of one try to send, to receive or to shake 
 };
 
 // What the server shows its clients and asks of them, for any thread. Null, and what is wrong.
-std::shared_ptr<ssl_ctx_st> tls_of_server(const ServerSettings& server, std::string& error);
+std::shared_ptr<ssl_ctx_st> tls_server_context(const TlsServerSettings& settings, std::string& error);
 
 class TlsSocket {
  public:
@@ -55,4 +56,4 @@ class TlsSocket {
   ssl_st* session_ = nullptr;
 };
 
-}  // namespace vswim::module
+}  // namespace vswim::runtime

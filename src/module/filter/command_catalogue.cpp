@@ -1,4 +1,4 @@
-#include "module/server_api/command_catalogue.hpp"
+#include "module/filter/command_catalogue.hpp"
 
 #include <algorithm>
 #include <optional>

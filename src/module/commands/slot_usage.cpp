@@ -1,4 +1,4 @@
-#include "module/keyspace/slot_usage.hpp"
+#include "module/commands/slot_usage.hpp"
 
 #include <string>
 #include <utility>

@@ -1,12 +1,12 @@
-#include "module/server_api/requirements.hpp"
+#include "module/requirements.hpp"
 
 #include <initializer_list>
 
 #include "base/text.hpp"
 #include "core/protocol/info.hpp"
+#include "module/filter/command_catalogue.hpp"
 #include "module/filter/command_keys.hpp"
 #include "module/filter/command_table.hpp"
-#include "module/server_api/command_catalogue.hpp"
 #include "module/server_api/command_line.hpp"
 
 namespace vswim::module {

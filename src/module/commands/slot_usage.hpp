@@ -10,7 +10,7 @@
 
 #include "core/engine.hpp"
 #include "core/routing/routing_table.hpp"
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 #include "module/filter/filter.hpp"
 #include "module/server_api/api.hpp"
 

@@ -1,4 +1,4 @@
-#include "module/config/bus_security.hpp"
+#include "module/commands/bus_security.hpp"
 
 #include <sys/stat.h>
 

@@ -7,9 +7,9 @@
 
 namespace vswim::module {
 
-class Host;
+struct CommandContext;
 
 // `arguments`: the server's own, as it hands them to a command.
-void carry_out(Host& host, Ctx* ctx, String** arguments, int count);
+void carry_out(const CommandContext& context, Ctx* ctx, String** arguments, int count);
 
 }  // namespace vswim::module

@@ -1,4 +1,4 @@
-#include "module/clients/client_table.hpp"
+#include "module/filter/client_table.hpp"
 
 #include <utility>
 

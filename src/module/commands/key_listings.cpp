@@ -1,4 +1,4 @@
-#include "module/keyspace/key_listings.hpp"
+#include "module/commands/key_listings.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "module/carry_out.hpp"
+#include "module/commands/carry_out.hpp"
 
 #include <algorithm>
 #include <string>
@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "base/text.hpp"
-#include "module/commands/cluster_command.hpp"
+#include "module/commands/command_context.hpp"
 #include "module/commands/connection_commands.hpp"
-#include "module/host.hpp"
-#include "module/special_commands.hpp"
+#include "module/commands/special_commands.hpp"
+#include "module/filter/cluster_forms.hpp"
 
 namespace vswim::module {
 namespace {
@@ -38,69 +38,71 @@ void hide_passwords(const Api& api, Ctx* ctx, Special special, const std::vector
   }
 }
 
-void act(Host& host, Ctx* ctx, Special special, const std::vector<String*>& words, bool asking) {
+void act(const CommandContext& context, Ctx* ctx, Special special, const std::vector<String*>& words,
+         bool asking) {
   const auto answer = special_command(special).answer;
-  answer ? answer(host, ctx, words, asking) : void(host.api().ReplyWithError(ctx, no_command));
+  answer ? answer(context, ctx, words, asking) : void(context.api.ReplyWithError(ctx, no_command));
 }
 
 // The server checks rights only for forms that it knows, so the other forms of CLUSTER need the rights of one that it does.
-Answer denial_of(Host& host, Ctx* ctx, Special special, const Command* command, std::vector<String*> words) {
+Answer denial_of(const CommandContext& context, Ctx* ctx, Special special, const Command* command,
+                 std::vector<String*> words) {
   const int count = static_cast<int>(words.size());
   if (special != Special::cluster || count < 2 || (command != nullptr && command->takes(count)))
-    return host.run_as().denial_of(ctx, words.data(), count);
-  const bool only_reads = is_status_question(host.api().text(words[1]));
-  Strings known(host.api());
-  known.add(host.api().text(words[0]));
+    return context.run_as.denial_of(ctx, words.data(), count);
+  const bool only_reads = is_status_question(context.api.text(words[1]));
+  Strings known(context.api);
+  known.add(context.api.text(words[0]));
   for (const auto word : split_words(only_reads ? "info" : "setslot 0 stable", " ")) known.add(word);
-  return host.run_as().denial_of(ctx, known.data(), only_reads ? 2 : 4);
+  return context.run_as.denial_of(ctx, known.data(), only_reads ? 2 : 4);
 }
 
 // `command`: what the words name, a subcommand's entry if it has any.
-void carry_out(Host& host, Ctx* ctx, ClientState& client, Order order, Special special,
+void carry_out(const CommandContext& context, Ctx* ctx, ClientState& client, Order order, Special special,
                const Command* command, const std::vector<String*>& words) {
   const bool asking = client.order_asking;
-  Transactions& transactions = host.transactions();
+  Transactions& transactions = context.transactions;
   switch (order) {
-    case Order::act: return act(host, ctx, special, words, asking);
-    case Order::hold: return host.held().hold(ctx, words, asking);
-    case Order::wait: return host.blocking().run(ctx, words, asking);
+    case Order::act: return act(context, ctx, special, words, asking);
+    case Order::hold: return context.held.hold(ctx, words, asking);
+    case Order::wait: return context.blocking.run(ctx, words, asking);
     case Order::multi: return transactions.multi(ctx, client, asking);
     case Order::queue: return transactions.queue(ctx, client, command, words);
     case Order::discard: return transactions.discard(ctx, client);
     case Order::exec:
-      return transactions.waits(client.id) || host.filter().confirms(client)
-                 ? host.held().hold(ctx, {}, asking)
+      return transactions.waits(client.id) || context.filter.confirms(client)
+                 ? context.held.hold(ctx, {}, asking)
                  : transactions.exec(ctx, client.id);
     case Order::none: return;
   }
 }
 
-void carry_out(Host& host, Ctx* ctx, std::uint64_t id, ClientState* client, const std::vector<String*>& words,
-               int first) {
-  const Api& api = host.api();
+void carry_out(const CommandContext& context, Ctx* ctx, std::uint64_t id, ClientState* client,
+               const std::vector<String*>& words, int first) {
+  const Api& api = context.api;
   if (words.empty()) return void(api.ReplyWithError(ctx, no_command));
   const std::string_view name = api.text(words[0]);
-  const Command* named = host.commands().find(name);
+  const Command* named = context.commands.find(name);
   const Special special = named ? named->special : Special::none;
   if (client) hide_passwords(api, ctx, special, words, first);
   if (name.starts_with(OrderNames::error_mark)) return say_error(api, ctx, std::string(name.substr(1)));
-  const Filter::OrderRuns runs(host.filter());
+  const Filter::OrderRuns runs(context.filter);
   // A command of a script, or of a transaction of either kind, is not its client's last.
   const Order order = client ? std::exchange(client->order, Order::none) : Order::none;
   if (order == Order::none && (!client || (api.GetContextFlags(ctx) & context_flag::multi) != 0)) {
     std::vector<String*> list = words;
-    const Answer denial = host.run_as().denial_of(ctx, list.data(), static_cast<int>(list.size()));
-    if (denial.error().empty()) return act(host, ctx, special, words, false);
+    const Answer denial = context.run_as.denial_of(ctx, list.data(), static_cast<int>(list.size()));
+    if (denial.error().empty()) return act(context, ctx, special, words, false);
     // A transaction's commands run with the rights that its user has by then.
     return client ? void(api.ReplyWithError(ctx, changed_acl_text(denial.error()).c_str()))
                   : void(denial.pass_on(ctx, id));
   }
   if (order == Order::none) return void(api.ReplyWithError(ctx, no_command));
-  const Command* command = host.run_as().part_of(named, words.data(), static_cast<int>(words.size()));
+  const Command* command = context.run_as.part_of(named, words.data(), static_cast<int>(words.size()));
   if (client->order_is_unchecked) {
-    if (!host.access().is_open())
+    if (!context.access.is_open())
       client->authenticated = true;  // Otherwise the server would have refused the order.
-    if (const Answer denial = denial_of(host, ctx, special, command, words); !denial.error().empty()) {
+    if (const Answer denial = denial_of(context, ctx, special, command, words); !denial.error().empty()) {
       client->aborted = true;
       return void(denial.pass_on(ctx, id));
     }
@@ -108,30 +110,30 @@ void carry_out(Host& host, Ctx* ctx, std::uint64_t id, ClientState* client, cons
   const bool counted = command && order != Order::queue && special_command(special).counted;
   const bool short_one = order == Order::multi || order == Order::discard;  // 0 microseconds
   const std::int64_t began = counted && !short_one ? runtime::boottime_now_ns() : 0;
-  carry_out(host, ctx, *client, order, special, command, words);
+  carry_out(context, ctx, *client, order, special, command, words);
   if (!counted) return;
   const auto took = short_one ? 0 : static_cast<std::uint64_t>(runtime::boottime_now_ns() - began) / 1'000;
-  host.filter().statistics.answered(command->name, took);
-  client = host.clients().find(id);
+  context.filter.statistics.answered(command->name, took);
+  client = context.clients.find(id);
   if (client) client->order_took_us = took;
 }
 
 }  // namespace
 
-void carry_out(Host& host, Ctx* ctx, String** arguments, int count) {
+void carry_out(const CommandContext& context, Ctx* ctx, String** arguments, int count) {
   static std::vector<String*> spare;  // kept for the next; an order inside of this one has its own
   std::vector<String*> words = std::exchange(spare, {});
-  const std::uint64_t id = host.api().GetClientId(ctx);
-  ClientState* client = host.clients().find(id);
+  const std::uint64_t id = context.api.GetClientId(ctx);
+  ClientState* client = context.clients.find(id);
   String* word = client ? std::exchange(client->order_word, nullptr) : nullptr;
   const int first = word ? 0 : 1;  // without it the order's name stands before the command
   words.assign(arguments + first, arguments + count);
   if (word) words[0] = word;
   // What is told of a command that is over are the words in the server's own list (call() and
   // ValkeyModuleCommandDispatcher in its source), which holds one reference to each.
-  if (word && host.api().gives_own_words) std::swap(arguments[0], word);
-  carry_out(host, ctx, id, client, words, first);
-  if (word) host.api().FreeString(nullptr, word);
+  if (word && context.api.gives_own_words) std::swap(arguments[0], word);
+  carry_out(context, ctx, id, client, words, first);
+  if (word) context.api.FreeString(nullptr, word);
   spare = std::move(words);
 }
 

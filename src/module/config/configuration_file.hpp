@@ -1,0 +1,13 @@
+// Edits the text of the server's configuration file.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace vswim::module {
+
+// A configuration file without the lines that give these settings.
+std::string without_settings(std::string_view file, const std::vector<std::string_view>& names);
+
+}  // namespace vswim::module

@@ -1,0 +1,22 @@
+// What the words of a CLUSTER command mean, as far as the filter has to know before Core sees them.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "module/filter/call.hpp"
+
+namespace vswim::module {
+
+// Is it one of CLUSTER's, of whichever release?
+bool is_cluster_command(std::string_view subcommand);
+// STATUS and EVENTS, which no server has: for whoever may see CLUSTER INFO. SWIM.STATUS and SWIM.EVENTS are the
+// same.
+bool is_status_question(std::string_view subcommand);
+// Clients ask that to find out whether there is a cluster; operators say the rest to one data set, too.
+bool tells_of_cluster(const Arguments& arguments);
+// What is wrong with a CLUSTER command before anybody looks at the cluster, or empty.
+std::string cluster_refusal(const Arguments& arguments);
+bool is_no_one(const Arguments& arguments);  // of CLUSTER REPLICATE
+
+}  // namespace vswim::module
