@@ -25,8 +25,8 @@
 #include <thread>
 #include <vector>
 
-#include "core/metadata.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/metadata.hpp"
+#include "core/registers/slot_table.hpp"
 #include "runtime/driver.hpp"
 #include "sim/parse_number.hpp"
 

@@ -58,4 +58,11 @@ std::optional<std::int64_t> parse_integer(std::string_view text) {
   return number;
 }
 
+bool plain_name(std::string_view text, std::size_t bytes_max) {
+  constexpr std::string_view refused = " ,\"'[]{}<>=\\";
+  return text.size() <= bytes_max && std::all_of(text.begin(), text.end(), [&](char c) {
+           return c > ' ' && c < '\x7f' && refused.find(c) == std::string_view::npos;
+         });
+}
+
 }  // namespace vswim

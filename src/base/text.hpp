@@ -22,6 +22,9 @@ std::vector<std::string_view> split(std::string_view text, char separator);  // 
 std::vector<std::string_view> split_words(std::string_view text,
                                           std::string_view separators = " \t,");  // Words may not.
 
+// What may stand in a line of CLUSTER NODES: printable, no space, comma, quote or bracket.
+bool plain_name(std::string_view text, std::size_t bytes_max);
+
 // Accepts decimal digits only, without a sign, spaces or leading zeros, up to `max`.
 std::optional<std::uint64_t> parse_number(std::string_view text, std::uint64_t max);
 // Accepts exactly the 64-bit integers that a server accepts.

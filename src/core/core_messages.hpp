@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/data/data_version.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/data_version.hpp"
+#include "core/registers/metadata.hpp"
 #include "core/slots/moving_keys.hpp"
 
 namespace vswim::core {

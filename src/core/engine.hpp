@@ -12,9 +12,10 @@
 
 #include "base/address.hpp"
 #include "base/ids.hpp"
-#include "core/data/data_version.hpp"
 #include "core/protocol/reply.hpp"
-#include "core/slots/slots.hpp"
+#include "core/registers/data_version.hpp"
+#include "core/registers/server_address.hpp"
+#include "core/registers/slots.hpp"
 
 namespace vswim::core {
 
@@ -128,12 +129,6 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   friend bool operator==(const EngineReport&, const EngineReport&) = default;
 };
 
-struct ServerAddress {  // where a server says that it is, as far as it told
-  std::string host;
-  std::uint16_t port = 0;
-  std::string text() const { return host + ":" + std::to_string(port); }
-  friend auto operator<=>(const ServerAddress&, const ServerAddress&) = default;
-};
 struct ReplicaProgress {
   std::string host;  // as it tells its primary
   std::uint16_t port = 0;

@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "base/rng.hpp"
-#include "core/cluster_view.hpp"
 #include "core/core.hpp"
 #include "core/core_messages.hpp"
 #include "core/cutover/cutover.hpp"
@@ -24,7 +23,6 @@
 #include "core/failover/in_sync.hpp"
 #include "core/failover/missed_writes.hpp"
 #include "core/formation/formation.hpp"
-#include "core/log_view.hpp"
 #include "core/migration/migrations.hpp"
 #include "core/replica_links.hpp"
 #include "core/routing/routing.hpp"
@@ -36,6 +34,8 @@
 #include "core/slots/slot_changes.hpp"
 #include "core/slots/slot_place.hpp"
 #include "core/status/status.hpp"
+#include "core/views/cluster_view.hpp"
+#include "core/views/log_view.hpp"
 
 namespace vswim::core {
 

@@ -4,9 +4,10 @@
 #include <optional>
 
 #include "base/mutation.hpp"
+#include "base/text.hpp"
 #include "core/failover/standing.hpp"
-#include "core/formation/word.hpp"
 #include "core/machine.hpp"
+#include "core/registers/formation.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/set/set.hpp"
 

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "base/mutation.hpp"
+#include "base/text.hpp"
 #include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
 

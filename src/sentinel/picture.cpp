@@ -24,7 +24,7 @@ std::optional<core::ServerAddress> followed_by(const core::ClusterView& view) {
   if (space == std::string::npos) return std::nullopt;
   const auto host = text->substr(0, space);
   const auto port = parse_number(text->substr(space + 1), 65'535);
-  if (!port || !core::plain_name(host, 255)) return std::nullopt;
+  if (!port || !plain_name(host, 255)) return std::nullopt;
   return core::ServerAddress{host, static_cast<std::uint16_t>(*port)};
 }
 

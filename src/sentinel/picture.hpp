@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "contract/types.hpp"
-#include "core/cluster_view.hpp"
 #include "core/core.hpp"
-#include "core/log_view.hpp"
+#include "core/views/cluster_view.hpp"
+#include "core/views/log_view.hpp"
 
 namespace vswim::sentinel {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 
 namespace vswim::sim {
 

@@ -4,8 +4,8 @@
 
 #include "base/mutation.hpp"
 #include "core/failover/in_sync.hpp"
+#include "core/registers/slots.hpp"
 #include "core/routing/fence_window.hpp"
-#include "core/slots/slots.hpp"
 #include "sim/node.hpp"
 
 namespace vswim::sim {

@@ -5,8 +5,8 @@
 #include "base/hash.hpp"
 #include "base/mutation.hpp"
 #include "base/overloaded.hpp"
-#include "core/log_view.hpp"
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
+#include "core/views/log_view.hpp"
 #include "sim/node.hpp"
 
 namespace vswim::sim {

@@ -6,7 +6,8 @@
 
 #include "base/hash.hpp"
 #include "core/failover/missed_writes.hpp"
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
+#include "core/views/log_view.hpp"
 
 namespace vswim::sim {
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <utility>
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 #include "sim/checkers/gossip_reads.hpp"
 
 namespace vswim::sim {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/rng.hpp"
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 #include "sim/formation.hpp"
 
 namespace vswim::sim {

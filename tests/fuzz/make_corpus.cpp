@@ -5,7 +5,7 @@
 
 #include "base/rng.hpp"
 #include "core/core_messages.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 #include "runtime/frame.hpp"
 #include "seal/stream_seal.hpp"
 #include "unit/wire/samples.hpp"

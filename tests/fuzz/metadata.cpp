@@ -1,9 +1,9 @@
 // What other nodes' Cores say: registers of gossip and of the shard log, and messages from Core to Core.
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 
 #include "core/core_messages.hpp"
 #include "core/migration/migration_messages.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/slot_table.hpp"
 #include "fuzz/fuzz.hpp"
 
 using namespace vswim;

@@ -50,7 +50,8 @@ def test_a_skip_beside_a_pass_is_visible_and_fails_ci_unless_declared(tmp_path):
 def test_a_crashed_server_or_thread_fails_the_test(tmp_path, body):
     (tmp_path / "test_it.py").write_text(f"import threading\nfrom harness import Server, new_folder\ndef test_it(): {body}\n")
     pytest_there = (sys.executable, "-m", "pytest", "-c", ROOT / "pytest.ini", "-p", "conftest", "--junitxml=t.xml", "test_it.py")
-    assert outcomes.summary(run_entry(tmp_path, *pytest_there)) == "FAILED t::test_it\n0 passed, 1 failed, 0 skipped"
+    failure, counts = outcomes.summary(run_entry(tmp_path, *pytest_there)).splitlines()
+    assert failure.startswith("FAILED t::test_it (") and counts == "0 passed, 1 failed, 0 skipped"
 
 
 @pytest.mark.parametrize("script, expected", [
@@ -78,9 +79,9 @@ def test_a_misspelt_test_name_fails():
 @pytest.mark.parametrize("arguments, parts, setup", [
     ("", "unit simulator house servers", "test"),
     ("--quick --asan --no-setup", "unit simulator house asan", None),
-    ("--ci", "unit simulator house servers lint model seeds mutations asan tsan", "ci"),
+    ("--ci", "unit simulator house servers lint dependencies model seeds mutations asan tsan", "ci"),
     ("--release fuzz compat", "compat fuzz", "release"),
-    ("-L model -j4", "unit simulator house servers lint model seeds mutations", "ci"),
+    ("-L model -j4", "unit simulator house servers lint dependencies model seeds mutations", "ci"),
     ("-N house --tests-regex=format -E unit", "house", "ci"),
     ("--release servers -R set_9.0", "servers", "release"),
     ("--quick --fuzz", "unit simulator house fuzz", "release"),

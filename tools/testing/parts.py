@@ -21,6 +21,8 @@ PARTS = (
     Part("house", "default", "formatting, layering, links in the manual, and these tools", "house|tools"),
     Part("servers", "default", "real servers; each tier runs more of these tests", "cluster", ("label_cluster",), servers=True),
     Part("lint", "ci", "clang-tidy, flake8 and mypy on new code; alert rules; benchmarks compile", "lint", ("all",)),
+    Part("dependencies", "ci", "checks in the object files which folders use which", "dependencies",
+         ("vswim_core", "vswim_module"), "objects"),
     Part("model", "ci", "the Promela models", "model"),
     Part("seeds", "ci", "more fixed seeds, in six kinds of simulated cluster", "seeds", ("simulate",)),
     Part("mutations", "ci", "checks that the tests notice a missing safety rule", "mutations", ("label_mutations",),

@@ -17,7 +17,7 @@
 
 #include "base/time.hpp"
 #include "contract/types.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 #include "core/source/requests.hpp"
 
 namespace vswim::core {

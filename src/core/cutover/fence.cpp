@@ -73,8 +73,8 @@ ServerCommands Fence::on_probe(const ServerAddress& server, const ServerResponse
     return state->runs_module ? close_module_server(state->slots)
                               : close_native_server(state->slots, state->is_standalone);
   for (const auto& node : state->nodes) {
-    const auto owner = covers_cluster_ && (node.slots & own.slots).any() ? source::parse_address(node.address)
-                                                                         : std::nullopt;
+    const auto owner =
+        covers_cluster_ && (node.slots & own.slots).any() ? parse_address(node.address) : std::nullopt;
     if (!owner || owner == old_primary_ || others_.size() >= most_servers) continue;
     std::erase(others_, *owner);
     others_.push_front(*owner);

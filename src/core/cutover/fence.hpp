@@ -14,7 +14,7 @@
 
 #include "base/ids.hpp"
 #include "base/time.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 #include "core/source/requests.hpp"
 
 namespace vswim::core::cutover {

@@ -12,7 +12,7 @@ std::vector<ServerAddress> unfenced_servers(const Machine& m) {
   auto servers = source_servers(m);
   if (topology(m) == nullptr || source_is_this_cluster(m)) return servers;
   for (const auto& node : topology(m)->nodes) {
-    if (const auto address = source::parse_address(node.address)) servers.push_back(*address);
+    if (const auto address = parse_address(node.address)) servers.push_back(*address);
   }
   return servers;
 }

@@ -123,7 +123,7 @@ void demote_command(Machine& m, const Invocation& call) {
       "reached and fenced this one";
   std::string list;
   for (std::size_t i = 2; i < call.arguments.size(); ++i) list += call.arguments[i] + ",";
-  const auto servers = source::parse_addresses(list).value_or(std::vector<ServerAddress>{});
+  const auto servers = parse_addresses(list).value_or(std::vector<ServerAddress>{});
   if (servers.empty() || servers.size() > most_servers)
     return m.reply(
         call.ticket,

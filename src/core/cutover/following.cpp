@@ -168,7 +168,7 @@ bool demote(Machine& m, const std::vector<ServerAddress>& servers) {
   if (has_slots || !leads_shard(m) || !s.takeover.machine.is_idle() || !next_may_go(m, s.record_write))
     return false;
   m.note(NoteLevel::warning, "SWIM.FOLLOW DEMOTE: this shard follows the cluster at " +
-                                 source::addresses_text(servers) + ", whose data will replace its own");
+                                 addresses_text(servers) + ", whose data will replace its own");
   contract::Batch batch{record_write(
       m, SourceRecord::key, record_text(SourceRecord{.servers = servers, .generation = generation(m)}))};
   if (cutover != nullptr) batch.push_back(record_write(m, CutoverRecord::key, std::nullopt));

@@ -4,7 +4,7 @@
 #include <limits>
 
 #include "base/text.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 #include "core/source/server_state.hpp"
 
 namespace vswim::core::cutover {
@@ -59,7 +59,7 @@ std::string body_of(const Request& request) {
 }
 
 std::string fields_of(const Request& request) {
-  return " demote=" + source::addresses_text(request.demote_to) +
+  return " demote=" + addresses_text(request.demote_to) +
          (request.assignment ? followed_fields(*request.assignment) : "");
 }
 
@@ -67,8 +67,7 @@ std::optional<Message> decode_request(Words words, std::string_view fields) {
   Request request{words.number(), words.stage(), words.flag(), words.flag()};
   if (!words.is_valid() || !words.rest().empty()) return std::nullopt;
   request.assignment = parse_followed_fields(fields);
-  request.demote_to =
-      source::parse_addresses(field_of(fields, "demote")).value_or(std::vector<ServerAddress>{});
+  request.demote_to = parse_addresses(field_of(fields, "demote")).value_or(std::vector<ServerAddress>{});
   return request;
 }
 

@@ -11,9 +11,10 @@
 #include <variant>
 #include <vector>
 
+#include "base/ids.hpp"
 #include "base/time.hpp"
-#include "core/cutover/records.hpp"
-#include "core/data/data_version.hpp"
+#include "core/registers/cutover_records.hpp"
+#include "core/registers/data_version.hpp"
 
 namespace vswim::core::cutover {
 

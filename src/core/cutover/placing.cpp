@@ -41,7 +41,7 @@ std::optional<Group> group_of(const Machine& m, const contract::Member& member) 
   if (member.health == contract::Health::fail || m.view.info(member.id) == nullptr) return std::nullopt;
   const auto* published = m.view.global().value(follower_key(member.id));
   const auto primary =
-      published == nullptr ? std::nullopt : source::parse_address(published->substr(0, published->find(' ')));
+      published == nullptr ? std::nullopt : parse_address(published->substr(0, published->find(' ')));
   const auto* shard = primary                           ? topology(m)->with_primary(*primary)
                       : !accepts_versions(m, member.id) ? shard_that_lists(m, member.id)
                                                         : nullptr;

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "core/cutover/records.hpp"
 #include "core/protocol/reply.hpp"
+#include "core/registers/cutover_records.hpp"
 
 namespace vswim::core::cutover {
 

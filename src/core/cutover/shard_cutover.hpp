@@ -18,7 +18,7 @@
 
 #include "base/time.hpp"
 #include "core/cutover/messages.hpp"
-#include "core/cutover/records.hpp"
+#include "core/registers/cutover_records.hpp"
 #include "core/source/requests.hpp"
 #include "core/source/server_state.hpp"
 

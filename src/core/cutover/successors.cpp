@@ -77,7 +77,7 @@ Successors choose_successors(const Reports& reports, const std::vector<FollowedS
                              const SlotSet& unserved, const HasAddress& has_address) {
   std::map<ServerAddress, Choice> choices;
   for (const auto& entry : reports) {
-    const auto primary = source::parse_address(primary_of(entry.second, reports));
+    const auto primary = parse_address(primary_of(entry.second, reports));
     if (!primary) continue;
     auto& choice = choices[*primary];
     if (choice.best == nullptr || ranks_before(&entry, choice.best)) choice.best = &entry;

@@ -7,8 +7,8 @@
 
 #include "base/ids.hpp"
 #include "base/time.hpp"
-#include "core/data/data_version.hpp"
 #include "core/engine.hpp"
+#include "core/registers/data_version.hpp"
 
 namespace vswim::core {
 

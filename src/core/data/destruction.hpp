@@ -4,7 +4,7 @@
 
 #include "base/time.hpp"
 #include "core/engine.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "base/ids.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 #include "core/status/events.hpp"
 
 namespace vswim::core {

@@ -15,20 +15,11 @@
 #include "base/ids.hpp"
 #include "base/time.hpp"
 #include "contract/types.hpp"
+#include "core/registers/in_sync_list.hpp"
 
 namespace vswim::core {
 
 struct Machine;
-
-inline constexpr std::string_view in_sync_key = "in-sync";
-// Paused: no replica is left, and nothing is confirmed until one is back. So all of them still have what was.
-struct InSyncList {
-  std::set<NodeId> nodes;
-  bool paused = false;
-  friend bool operator==(const InSyncList&, const InSyncList&) = default;
-};
-std::string in_sync_text(const InSyncList& list);
-std::optional<InSyncList> parse_in_sync(std::string_view text);
 
 struct InSyncState {                       // of a primary
   std::map<NodeId, std::uint64_t> have;    // up to where each replica has said that it has everything

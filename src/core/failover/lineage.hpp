@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/data/data_version.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/data_version.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

@@ -14,8 +14,6 @@ namespace vswim::core {
 
 struct Machine;
 
-constexpr std::string_view served_key = "served";
-
 struct MissedWritesState {  // of a primary
   std::set<NodeId> down;
   std::optional<std::uint64_t>

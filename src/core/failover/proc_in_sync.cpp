@@ -14,7 +14,6 @@ namespace {
 constexpr Duration retry_after = milliseconds(100), look_interval = milliseconds(20);
 constexpr int pause_between_joins = 10;          // of those that did not catch up, in leases
 constexpr Duration begins_within = seconds(60);  // the first list, after somebody has asked for it
-constexpr std::string_view paused_word = "paused";
 
 // A replica that may never be primary keeps nothing for anybody.
 bool can_keep(const Machine& m, const NodeId& node) {
@@ -185,25 +184,6 @@ void on_written(Machine& m, const contract::Completed& done) {
 }
 
 }  // namespace
-
-std::string in_sync_text(const InSyncList& list) {
-  std::string text = list.paused ? std::string(paused_word) : "";
-  for (const auto& node : list.nodes) text += (text.empty() ? "" : " ") + node.hex();
-  return text;
-}
-
-std::optional<InSyncList> parse_in_sync(std::string_view text) {
-  InSyncList list;
-  while (!text.empty()) {
-    const auto word = text.substr(0, text.find(' '));
-    const auto node = NodeId::parse(word);
-    if (!node && word != paused_word) return std::nullopt;
-    if (node) list.nodes.insert(*node);
-    list.paused |= !node;
-    text = text.find(' ') == text.npos ? std::string_view{} : text.substr(text.find(' ') + 1);
-  }
-  return list;
-}
 
 void on_feed(Machine& m, const FeedReport& feed) {
   auto& s = m.in_sync;

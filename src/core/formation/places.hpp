@@ -8,7 +8,7 @@
 
 #include "base/ids.hpp"
 #include "core/placement/replica_places.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

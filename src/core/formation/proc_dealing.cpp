@@ -8,9 +8,9 @@
 #include "base/mutation.hpp"
 #include "core/formation/formation.hpp"
 #include "core/formation/places.hpp"
-#include "core/formation/word.hpp"
 #include "core/machine.hpp"
 #include "core/placement/picture.hpp"
+#include "core/registers/formation.hpp"
 #include "core/set/set.hpp"
 
 namespace vswim::core {

@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/formation/word.hpp"
 #include "core/machine.hpp"
 #include "core/migration/migration_steps.hpp"
+#include "core/registers/formation.hpp"
 #include "core/set/set.hpp"
 
 namespace vswim::core {

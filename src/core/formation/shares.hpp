@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

@@ -1,7 +1,6 @@
 #include "core/migration/migration_messages.hpp"
 
 #include <algorithm>
-#include <array>
 
 #include "base/overloaded.hpp"
 #include "base/text.hpp"
@@ -14,21 +13,8 @@ namespace {
 constexpr std::string_view prefix = "vm1";
 constexpr std::uint64_t number_max = 18'000'000'000'000'000'000U;
 constexpr std::size_t reason_bytes_max = 512;
-constexpr std::string_view export_prefix = "export:";
-constexpr std::string_view import_prefix = "import:";
-constexpr std::array<std::string_view, 3> stage_names{"taking", "done", "abandoned"};
 
 using Fields = std::vector<std::string_view>;
-
-std::optional<SlotSet> parse_slots(std::string_view text) {
-  SlotSet slots;
-  for (const auto part : split(text, ',')) {
-    const auto range = parse_range(part);
-    if (!range) return std::nullopt;
-    for (std::uint32_t slot = range->first; slot <= range->last; ++slot) slots.set(slot);
-  }
-  return slots.any() ? std::optional(slots) : std::nullopt;
-}
 
 std::string all_slots(const SlotSet& slots) { return slots_text(slots, slot_count); }
 
@@ -107,12 +93,12 @@ std::optional<MigrationMessage> decode_migration(std::string_view bytes) {
     return MigrationRefusal{*shard, *job, std::string(body)};
   if (!body.empty()) return std::nullopt;
   if (kind == "offer" && fields.size() == 1) {
-    const auto slots = parse_slots(fields[0]);
+    const auto slots = parse_slot_list(fields[0]);
     return slots ? std::optional<MigrationMessage>(MigrationOffer{*shard, *job, *slots}) : std::nullopt;
   }
   if (kind == "abandon?" && fields.size() == 2) {
     const auto nonce = parse_number(fields[0], number_max);
-    const auto slots = parse_slots(fields[1]);
+    const auto slots = parse_slot_list(fields[1]);
     return nonce && slots ? std::optional<MigrationMessage>(MigrationAbandon{*shard, *job, *nonce, *slots})
                           : std::nullopt;
   }
@@ -120,48 +106,5 @@ std::optional<MigrationMessage> decode_migration(std::string_view bytes) {
 }
 
 // ---- registers ----
-
-std::string export_key(const JobId& job) { return std::string(export_prefix) + job.hex(); }
-std::string import_key(const JobId& job) { return std::string(import_prefix) + job.hex(); }
-
-std::optional<JobId> export_job(std::string_view key) {
-  if (!key.starts_with(export_prefix)) return std::nullopt;
-  return JobId::parse(key.substr(export_prefix.size()));
-}
-
-std::optional<JobId> import_job(std::string_view key) {
-  if (!key.starts_with(import_prefix)) return std::nullopt;
-  return JobId::parse(key.substr(import_prefix.size()));
-}
-
-std::string export_text(const ExportRegister& reg) {
-  return reg.target.hex() + " " + all_slots(reg.slots) + (reg.fenced ? " fenced" : "");
-}
-
-std::string import_text(const ImportRegister& reg) {
-  return std::string(stage_names[static_cast<std::size_t>(reg.stage)]) + " " + std::to_string(reg.session) +
-         " " + reg.source.hex() + " " + all_slots(reg.slots);
-}
-
-std::optional<ExportRegister> parse_export(std::string_view text) {
-  const auto fields = split(text, ' ');
-  if (fields.size() < 2 || fields.size() > 3 || (fields.size() == 3 && fields[2] != "fenced"))
-    return std::nullopt;
-  const auto target = ShardId::parse(fields[0]);
-  const auto slots = parse_slots(fields[1]);
-  if (!target || !slots) return std::nullopt;
-  return ExportRegister{*target, *slots, fields.size() == 3};
-}
-
-std::optional<ImportRegister> parse_import(std::string_view text) {
-  const auto fields = split(text, ' ');
-  if (fields.size() != 4) return std::nullopt;
-  const auto stage = std::find(stage_names.begin(), stage_names.end(), fields[0]);
-  const auto session = parse_number(fields[1], number_max);
-  const auto source = ShardId::parse(fields[2]);
-  const auto slots = parse_slots(fields[3]);
-  if (stage == stage_names.end() || !session || !source || !slots) return std::nullopt;
-  return ImportRegister{static_cast<ImportStage>(stage - stage_names.begin()), *session, *source, *slots};
-}
 
 }  // namespace vswim::core

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "base/ids.hpp"
-#include "core/cluster_view.hpp"
 #include "core/core.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
+#include "core/views/cluster_view.hpp"
 
 namespace vswim::core {
 

@@ -5,10 +5,10 @@
 #include <memory>
 #include <set>
 
-#include "core/cluster_view.hpp"
 #include "core/core.hpp"
-#include "core/log_view.hpp"
 #include "core/routing/routing_table.hpp"
+#include "core/views/cluster_view.hpp"
+#include "core/views/log_view.hpp"
 
 namespace vswim::core {
 

@@ -14,8 +14,8 @@
 #include "base/ids.hpp"
 #include "base/time.hpp"
 #include "core/engine.hpp"
+#include "core/registers/slot_ranges.hpp"
 #include "core/routing/lease_deadline.hpp"
-#include "core/slots/slot_ranges.hpp"
 
 namespace vswim::core {
 

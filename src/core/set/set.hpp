@@ -17,7 +17,6 @@ struct Machine;
 struct Invocation;
 
 // In the shard's log from CLUSTER ENABLE on: the set is a cluster, whatever its servers' settings say.
-constexpr std::string_view enabled_key = "cluster-enabled";
 
 // ---- slotless.cpp ----
 std::string published_enabled_key(const ShardId& shard);  // in the global gossip

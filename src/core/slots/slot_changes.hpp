@@ -13,7 +13,7 @@
 #include "contract/types.hpp"
 #include "core/core_messages.hpp"
 #include "core/engine.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/slot_table.hpp"
 
 namespace vswim::core {
 

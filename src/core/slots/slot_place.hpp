@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "base/ids.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/slot_table.hpp"
 
 namespace vswim::core {
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 
 namespace vswim::core {
 

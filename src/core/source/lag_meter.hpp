@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "base/time.hpp"
-#include "core/data/data_version.hpp"
+#include "core/registers/data_version.hpp"
 
 namespace vswim::core::source {
 

@@ -4,7 +4,7 @@
 
 #include "base/text.hpp"
 #include "core/protocol/reply.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

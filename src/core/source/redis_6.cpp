@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "core/protocol/reply.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

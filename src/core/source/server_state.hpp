@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/data/data_version.hpp"
 #include "core/engine.hpp"
 #include "core/protocol/reply.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/data_version.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core::source {
 
@@ -25,11 +25,6 @@ DataVersion stream_position(std::string_view history, std::uint64_t offset);
 bool has_reached(const DataVersion& copy, const DataVersion& position);
 std::optional<DataVersion> primary_position(
     std::string_view info);  // There is none unless the server is a primary.
-
-std::optional<ServerAddress> parse_address(std::string_view text);
-// The addresses are separated by commas or white space. There is no result if any of them is malformed.
-std::optional<std::vector<ServerAddress>> parse_addresses(std::string_view text);
-std::string addresses_text(const std::vector<ServerAddress>& servers);
 
 struct NodeLine {  // of CLUSTER NODES
   std::string address, primary_id;

@@ -9,8 +9,8 @@
 
 #include "base/ids.hpp"
 #include "contract/types.hpp"
-#include "core/data/data_version.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/data_version.hpp"
+#include "core/registers/slot_ranges.hpp"
 #include "core/status/events.hpp"
 
 namespace vswim::core::status {

@@ -7,7 +7,7 @@
 #include <limits>
 
 #include "base/text.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 
 namespace vswim::core::status {
 

@@ -1,6 +1,6 @@
 #include "module/commands/glob.hpp"
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 
 namespace vswim::module {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "core/slots/slot_ranges.hpp"
-#include "core/slots/slots.hpp"
+#include "core/registers/slot_ranges.hpp"
+#include "core/registers/slots.hpp"
 #include "module/commands/command_context.hpp"
 
 namespace vswim::module {

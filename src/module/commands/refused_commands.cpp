@@ -3,7 +3,7 @@
 #include <charconv>
 
 #include "base/text.hpp"
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 #include "module/commands/glob.hpp"
 #include "module/server_api/databases.hpp"
 

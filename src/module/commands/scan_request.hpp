@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 
 namespace vswim::module {
 

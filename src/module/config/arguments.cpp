@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "base/text.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 
 namespace vswim::module {
 namespace {
@@ -191,7 +191,7 @@ bool are_followed(std::string_view text, std::string& error) {
 // It stands between spaces in events, and between commas in INFO.
 bool is_sentinel_name(std::string_view text, std::string& error) {
   constexpr std::size_t name_bytes_max = 256;
-  if (!text.empty() && core::plain_name(text, name_bytes_max)) return true;
+  if (!text.empty() && plain_name(text, name_bytes_max)) return true;
   error = "a name has 1 to 256 printable characters, and no space, comma, quote or bracket";
   return false;
 }

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 #include "module/filter/cluster_forms.hpp"
 #include "module/server_api/answer.hpp"
 #include "runtime/node.hpp"

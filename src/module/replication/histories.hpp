@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "base/ids.hpp"
-#include "core/data/data_version.hpp"
+#include "core/registers/data_version.hpp"
 #include "runtime/background_sync.hpp"
 
 namespace vswim::module {

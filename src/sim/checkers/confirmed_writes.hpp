@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "core/failover/in_sync.hpp"
+#include "core/registers/slots.hpp"
 #include "core/routing/routing_table.hpp"
-#include "core/slots/slots.hpp"
 #include "sim/checkers/observations.hpp"
 #include "sim/checkers/violations.hpp"
 #include "sim/engine_messages.hpp"

@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "contract/types.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/slot_table.hpp"
 #include "sim/checkers/seat_files.hpp"
 
 namespace vswim::sim {

@@ -7,9 +7,9 @@
 #include <variant>
 #include <vector>
 
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
+#include "core/registers/slot_table.hpp"
 #include "core/routing/routing_table.hpp"
-#include "core/slots/slot_table.hpp"
 #include "sim/checkers/observations.hpp"
 #include "sim/checkers/violations.hpp"
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 #include "sim/checkers/observations.hpp"
 #include "sim/checkers/violations.hpp"
 #include "sim/engine_messages.hpp"

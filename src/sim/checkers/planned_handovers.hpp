@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 #include "sim/checkers/observations.hpp"
 #include "sim/checkers/violations.hpp"
 #include "sim/engine_messages.hpp"

@@ -16,8 +16,8 @@ core::Reply reply_of_member(Node& node, const std::vector<std::string>& words, W
     return Reply::bulk(replication_info(node.engine(), now) +
                        "swim_role:any\nswim_node_id:" + node.id().hex() + "\n");
   if (words[0] == "CONFIG")
-    return {Reply::Array{Reply::bulk("swim.follow"),
-                         Reply::bulk(core::source::addresses_text(node.config().follow))}};
+    return {
+        Reply::Array{Reply::bulk("swim.follow"), Reply::bulk(core::addresses_text(node.config().follow))}};
   if (words[0] != "CLUSTER") return {Reply::Array{}};
   if (!node.config().slots) return Reply::error("ERR This instance has cluster support disabled");
   return words[1] == "INFO" ? Reply::bulk(node.core().info_text(node.clock_now()))

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 #include "core/source/requests.hpp"
 #include "sim/cluster.hpp"
 

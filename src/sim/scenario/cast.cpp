@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 
 namespace vswim::sim::scenario {
 

@@ -7,7 +7,6 @@
 #include "base/overloaded.hpp"
 #include "central_provider.hpp"
 #include "cluster.hpp"
-#include "core/protocol/info.hpp"
 
 namespace vswim::core::testing {
 
@@ -291,7 +290,7 @@ Words node_line(Cluster& cluster, std::size_t node, std::size_t subject) {
   return {};
 }
 
-std::string core::info_value(Cluster& cluster, std::size_t node, const std::string& name) {
+std::string info_field(Cluster& cluster, std::size_t node, const std::string& name) {
   std::istringstream text(cluster.core(node).info_text(cluster.now()));
   for (std::string line; std::getline(text, line);) {
     if (line.rfind(name + ":", 0) == 0)

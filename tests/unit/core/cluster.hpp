@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "core/core.hpp"
-#include "core/protocol/info.hpp"
 
 namespace vswim::core::testing {
 
@@ -69,7 +68,7 @@ std::string id_of(Cluster& cluster, std::size_t node);
 std::vector<std::string> node_lines(Cluster& cluster, std::size_t node);
 // The line of `subject` in CLUSTER NODES of `node`, split at spaces; empty when there is none.
 Words node_line(Cluster& cluster, std::size_t node, std::size_t subject);
-std::string core::info_value(Cluster& cluster, std::size_t node, const std::string& name);
+std::string info_field(Cluster& cluster, std::size_t node, const std::string& name);
 bool is_primary(Cluster& cluster, std::size_t node);
 bool noted(Cluster& cluster, std::size_t node, const std::string& part);
 Settings settings_for(std::size_t index);

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core::source_texts {
 

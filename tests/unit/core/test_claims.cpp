@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "cluster.hpp"
-#include "core/slots/claims.hpp"
+#include "core/registers/claims.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

@@ -2,8 +2,8 @@
 
 #include "base/rng.hpp"
 #include "core/core_messages.hpp"
-#include "core/metadata.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/metadata.hpp"
+#include "core/registers/slot_table.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

@@ -3,7 +3,6 @@
 #include "base/text.hpp"
 #include "cluster.hpp"
 #include "core/commands/command_table.hpp"
-#include "core/protocol/info.hpp"
 
 using namespace vswim;
 using namespace vswim::core;
@@ -181,7 +180,7 @@ TEST_CASE("SET-CONFIG-EPOCH once, BUMPEPOCH until it is the highest") {
   CHECK(error_of(cluster->command(0, {"SET-CONFIG-EPOCH", "8"})) ==
         "ERR Node config epoch is already non-zero");
   CHECK(text_of(cluster->command(0, {"BUMPEPOCH"})) == "STILL 7");
-  CHECK(core::info_value(*cluster, 0, "cluster_my_epoch") == "7");
+  CHECK(info_field(*cluster, 0, "cluster_my_epoch") == "7");
   CHECK(node_line(*cluster, 0, 0)[6] == "7");
 }
 

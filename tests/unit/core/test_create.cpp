@@ -1,7 +1,6 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "cluster.hpp"
-#include "core/protocol/info.hpp"
 
 using namespace vswim;
 using namespace vswim::core;
@@ -16,7 +15,7 @@ TEST_CASE("a fresh node becomes primary of its own empty shard") {
   CHECK(line[2] == "myself,master");
   CHECK(line[3] == "-");
   CHECK(line[7] == "connected");
-  CHECK(core::info_value(*cluster, 0, "cluster_state") == "fail");
+  CHECK(info_field(*cluster, 0, "cluster_state") == "fail");
 }
 
 TEST_CASE("ADDSLOTS sent before the first lease waits for it and is then served") {
@@ -25,7 +24,7 @@ TEST_CASE("ADDSLOTS sent before the first lease waits for it and is then served"
   CHECK(is_ok(cluster->command(0, {"ADDSLOTSRANGE", "0", "16383"})));
   CHECK(cluster->write(0, 5));
   CHECK(node_line(*cluster, 0, 0).back() == "0-16383");
-  CHECK(core::info_value(*cluster, 0, "cluster_state") == "ok");
+  CHECK(info_field(*cluster, 0, "cluster_state") == "ok");
 }
 
 TEST_CASE("ADDSLOTS sent before the node heard of its own shard waits for that") {
@@ -59,10 +58,10 @@ TEST_CASE("the flow of valkey-cli --cluster create gives six equal views of thre
   create_cluster(*cluster, 6, 3);
   for (std::size_t i = 0; i < 6; ++i) {
     INFO("node " << i);
-    CHECK(core::info_value(*cluster, i, "cluster_state") == "ok");
-    CHECK(core::info_value(*cluster, i, "cluster_known_nodes") == "6");
-    CHECK(core::info_value(*cluster, i, "cluster_size") == "3");
-    CHECK(core::info_value(*cluster, i, "cluster_slots_assigned") == "16384");
+    CHECK(info_field(*cluster, i, "cluster_state") == "ok");
+    CHECK(info_field(*cluster, i, "cluster_known_nodes") == "6");
+    CHECK(info_field(*cluster, i, "cluster_size") == "3");
+    CHECK(info_field(*cluster, i, "cluster_slots_assigned") == "16384");
     for (std::size_t j = 0; j < 6; ++j) {
       INFO("subject " << j);
       const auto line = node_line(*cluster, i, j);

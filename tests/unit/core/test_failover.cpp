@@ -6,7 +6,6 @@
 #include "cluster.hpp"
 #include "core/failover/failover.hpp"
 #include "core/machine.hpp"
-#include "core/protocol/info.hpp"
 
 using namespace vswim;
 using namespace vswim::core;
@@ -82,7 +81,7 @@ TEST_CASE("a failed primary is replaced by its replica, which keeps the slots un
   cluster->write(0, 7);
   cluster->run_for(seconds(1));
   // The replicas had 4 to 6 before they were replicas: the current epoch never goes back.
-  for (std::size_t i = 0; i < 6; ++i) CHECK(core::info_value(*cluster, i, "cluster_current_epoch") == "6");
+  for (std::size_t i = 0; i < 6; ++i) CHECK(info_field(*cluster, i, "cluster_current_epoch") == "6");
   cluster->crash(0);
   REQUIRE(cluster->run_until([&] { return is_primary(*cluster, 3); }, seconds(3)));
   CHECK(cluster->write(3, 7));
@@ -94,7 +93,7 @@ TEST_CASE("a failed primary is replaced by its replica, which keeps the slots un
     CHECK(line.back() == "0-5460");
     CHECK(node_line(*cluster, i, 0)[2] == "slave,fail");
     CHECK(node_line(*cluster, i, 0)[7] == "disconnected");
-    CHECK(core::info_value(*cluster, i, "cluster_state") == "ok");
+    CHECK(info_field(*cluster, i, "cluster_state") == "ok");
   }
   for (const auto* words : {"detected as failed", "standing for primary", "elected", "promoted"}) {
     CHECK(noted(*cluster, 3, words));
@@ -410,6 +409,6 @@ TEST_CASE("who hears less than half of the members suspects the others, and is n
   cluster->run_for(seconds(5));
   for (const std::size_t i : {0, 1, 2}) CHECK(flags_of(i) == "slave,fail?");
   CHECK(flags_of(3) == "master,fail?");
-  CHECK(core::info_value(*cluster, 5, "cluster_slots_fail") == "0");
-  CHECK(core::info_value(*cluster, 5, "cluster_slots_pfail") == "5461");
+  CHECK(info_field(*cluster, 5, "cluster_slots_fail") == "0");
+  CHECK(info_field(*cluster, 5, "cluster_slots_pfail") == "5461");
 }

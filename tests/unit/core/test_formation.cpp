@@ -8,9 +8,9 @@
 #include "core/formation/formation.hpp"
 #include "core/formation/places.hpp"
 #include "core/formation/shares.hpp"
-#include "core/formation/word.hpp"
 #include "core/machine.hpp"
 #include "core/placement/replica_places.hpp"
+#include "core/registers/formation.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

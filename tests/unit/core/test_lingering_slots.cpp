@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "core/core.hpp"
-#include "core/log_view.hpp"
-#include "core/metadata.hpp"
 #include "core/migration/migration_messages.hpp"
+#include "core/registers/metadata.hpp"
+#include "core/views/log_view.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

@@ -1,7 +1,7 @@
 // Rule L4b, one clause at a time.
 #include <catch2/catch_test_macros.hpp>
 
-#include "core/log_view.hpp"
+#include "core/views/log_view.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

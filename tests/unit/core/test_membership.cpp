@@ -3,7 +3,6 @@
 #include <variant>
 
 #include "cluster.hpp"
-#include "core/protocol/info.hpp"
 
 using namespace vswim;
 using namespace vswim::core;
@@ -71,7 +70,7 @@ TEST_CASE("a live node that alone owns slots is not forgotten; dead it is, and i
   cluster->run_for(seconds(3));
   CHECK(is_ok(cluster->command(0, {"FORGET", other})));
   cluster->run_for(seconds(1));
-  CHECK(core::info_value(*cluster, 0, "cluster_slots_assigned") == "1");
+  CHECK(info_field(*cluster, 0, "cluster_slots_assigned") == "1");
   CHECK(is_ok(cluster->command(0, {"ADDSLOTS", "2"})));
   CHECK(cluster->write(0, 2));
 }
@@ -124,7 +123,7 @@ TEST_CASE("RESET empties a replica, leaves the cluster, and HARD changes the id"
   CHECK(cluster->engine(1).report.keys == 0);
   cluster->run_for(seconds(1));
   CHECK(node_lines(*cluster, 0).size() == 1);
-  CHECK(core::info_value(*cluster, 1, "cluster_my_epoch") == "0");
+  CHECK(info_field(*cluster, 1, "cluster_my_epoch") == "0");
   CHECK(is_ok(cluster->command(1, {"SET-CONFIG-EPOCH", "5"})));
 }
 
@@ -136,7 +135,7 @@ TEST_CASE("RESET of an empty primary frees its slots") {
   CHECK(is_ok(cluster->command(0, {"RESET"})));
   cluster->run_for(seconds(2));
   CHECK(id_of(*cluster, 0) == id);
-  CHECK(core::info_value(*cluster, 0, "cluster_slots_assigned") == "0");
+  CHECK(info_field(*cluster, 0, "cluster_slots_assigned") == "0");
   CHECK_FALSE(cluster->write(0, 1));
 }
 

@@ -2,7 +2,6 @@
 #include <catch2/generators/catch_generators.hpp>
 
 #include "cluster.hpp"
-#include "core/protocol/info.hpp"
 #include "core/routing/open_slots.hpp"
 
 using namespace vswim;
@@ -104,7 +103,7 @@ TEST_CASE("a slot that has moved may go on at once") {
 TEST_CASE("slots that move in a row take two entries in each log, and the last one is cleared by itself") {
   auto cluster = three_shards();
   const auto entries = [&](std::size_t node) {
-    return std::stoi(core::info_value(*cluster, node, "swim_log_revision"));
+    return std::stoi(info_field(*cluster, node, "swim_log_revision"));
   };
   const auto say = [&](std::size_t node, int moving, const char* what, std::size_t other) {
     CHECK(is_ok(cluster->command(node, {"SETSLOT", std::to_string(moving), what, id_of(*cluster, other)})));
@@ -394,7 +393,7 @@ TEST_CASE("DELSLOTS and ADDSLOTS in one transaction see each other") {
 TEST_CASE("the others hear of DELSLOTS after a while, and of ADDSLOTS right behind it never") {
   auto cluster = three_shards();
   const auto assigned = [&](std::size_t node) {
-    return core::info_value(*cluster, node, "cluster_slots_assigned");
+    return info_field(*cluster, node, "cluster_slots_assigned");
   };
   const auto all = assigned(1);
   CHECK(is_ok(cluster->command(0, {"DELSLOTS", "7"})));

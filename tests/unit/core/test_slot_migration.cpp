@@ -4,7 +4,7 @@
 #include "core/machine.hpp"
 #include "core/migration/migration_messages.hpp"
 #include "core/migration/migration_steps.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/slot_table.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

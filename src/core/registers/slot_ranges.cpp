@@ -1,4 +1,4 @@
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 #include <algorithm>
 

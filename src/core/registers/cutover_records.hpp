@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/engine.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/server_address.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core::cutover {
 

@@ -1,4 +1,4 @@
-#include "core/slots/slot_table.hpp"
+#include "core/registers/slot_table.hpp"
 
 #include <algorithm>
 

@@ -1,13 +1,10 @@
-#include "core/log_view.hpp"
+#include "core/views/log_view.hpp"
 
 #include <algorithm>
 #include <utility>
 
 #include "base/mutation.hpp"
 #include "base/text.hpp"
-#include "core/failover/in_sync.hpp"
-#include "core/failover/missed_writes.hpp"
-#include "core/set/set.hpp"
 
 namespace vswim::core {
 

@@ -1,4 +1,4 @@
-#include "core/slots/slots.hpp"
+#include "core/registers/slots.hpp"
 
 #include <array>
 

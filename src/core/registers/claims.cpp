@@ -1,4 +1,4 @@
-#include "core/slots/claims.hpp"
+#include "core/registers/claims.hpp"
 
 #include "base/mutation.hpp"
 

@@ -13,8 +13,8 @@
 #include <string_view>
 
 #include "base/ids.hpp"
-#include "core/slots/claims.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/claims.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

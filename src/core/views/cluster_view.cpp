@@ -1,4 +1,4 @@
-#include "core/cluster_view.hpp"
+#include "core/views/cluster_view.hpp"
 
 #include <algorithm>
 

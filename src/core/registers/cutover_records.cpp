@@ -1,7 +1,6 @@
-#include "core/cutover/records.hpp"
+#include "core/registers/cutover_records.hpp"
 
 #include "base/text.hpp"
-#include "core/source/server_state.hpp"
 
 namespace vswim::core::cutover {
 
@@ -10,7 +9,7 @@ namespace {
 constexpr std::string_view begun_word = "TAKING", complete_word = "TAKEN";
 
 std::optional<FollowedShard> parse_shard(std::string_view address, std::string_view slot_list) {
-  const auto primary = source::parse_address(address);
+  const auto primary = parse_address(address);
   const auto slots = parse_slot_list(slot_list);
   if (!primary || !slots) return std::nullopt;
   return FollowedShard{*primary, *slots};
@@ -33,16 +32,16 @@ std::optional<CutoverRecord> parse_cutover_record(std::string_view text) {
 }
 
 std::string record_text(const SourceRecord& record) {
-  return "servers=" + source::addresses_text(record.servers) +
+  return "servers=" + addresses_text(record.servers) +
          (record.followed ? followed_fields(*record.followed) : "") +
          (record.has_rejected_writes ? " rejected=1" : "") + " refused=" + record.refused_history +
-         " retired=" + source::addresses_text(record.retired) + (record.has_served ? " served=1" : "") +
+         " retired=" + addresses_text(record.retired) + (record.has_served ? " served=1" : "") +
          " generation=" + std::to_string(record.generation);
 }
 
 SourceRecord parse_source_record(std::string_view text) {
   const auto addresses = [&](std::string_view name) {
-    return source::parse_addresses(field_of(text, name)).value_or(std::vector<ServerAddress>{});
+    return parse_addresses(field_of(text, name)).value_or(std::vector<ServerAddress>{});
   };
   return {parse_followed_fields(text),
           addresses("servers"),

@@ -1,10 +1,9 @@
-#include "core/data/data_version.hpp"
+#include "core/registers/data_version.hpp"
 
 #include <limits>
 
 #include "base/mutation.hpp"
 #include "base/text.hpp"
-#include "core/metadata.hpp"
 
 namespace vswim::core {
 

@@ -13,8 +13,8 @@
 
 #include "base/ids.hpp"
 #include "contract/types.hpp"
-#include "core/metadata.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/metadata.hpp"
+#include "core/registers/slot_table.hpp"
 
 namespace vswim::core {
 

@@ -1,7 +1,7 @@
-#include "core/slots/moving_keys.hpp"
+#include "core/registers/named_keys.hpp"
 
 #include "base/text.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 

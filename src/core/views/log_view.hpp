@@ -15,13 +15,13 @@
 
 #include "base/ids.hpp"
 #include "contract/types.hpp"
-#include "core/cutover/records.hpp"
-#include "core/data/data_version.hpp"
-#include "core/failover/in_sync.hpp"
-#include "core/formation/word.hpp"
-#include "core/migration/migration_messages.hpp"
-#include "core/slots/moving_keys.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/cutover_records.hpp"
+#include "core/registers/data_version.hpp"
+#include "core/registers/formation.hpp"
+#include "core/registers/in_sync_list.hpp"
+#include "core/registers/migration_registers.hpp"
+#include "core/registers/named_keys.hpp"
+#include "core/registers/slot_table.hpp"
 
 namespace vswim::core {
 
@@ -41,6 +41,8 @@ struct Logged {  // a register that is understood
 };
 
 constexpr std::string_view empty_key = "empty";
+constexpr std::string_view served_key = "served";
+constexpr std::string_view enabled_key = "cluster-enabled";
 
 std::string primaryship_text(const NodeId& node, bool fenced);
 std::string slots_key(std::uint16_t bucket);
@@ -74,7 +76,7 @@ class LogView {
   ClaimNumber claim_seen(Slot slot) const { return claims_seen_[slot]; }  // highest in this namespace, ever
   // To which shard the slot went that left last, as far as that was shown; absent when it was just given up.
   const std::optional<ShardId>& last_taker() const { return last_taker_; }
-  // Of slots on their way (migration_messages.hpp), as shown; act on what is settled.
+  // Of slots on their way (migration_registers.hpp), as shown; act on what is settled.
   const std::map<JobId, Logged<ExportRegister>>& exports() const { return exports_; }
   const std::map<JobId, Logged<ImportRegister>>& imports() const { return imports_; }
   const std::optional<Logged<FormationWord>>& formation() const { return formation_; }

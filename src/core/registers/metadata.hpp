@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/data/data_version.hpp"
-#include "core/slots/claims.hpp"
-#include "core/slots/slot_ranges.hpp"
+#include "core/registers/claims.hpp"
+#include "core/registers/data_version.hpp"
+#include "core/registers/slot_ranges.hpp"
 
 namespace vswim::core {
 
@@ -110,8 +110,5 @@ std::string claimed_text(const std::vector<ClaimedRange>& ranges);
 std::optional<std::vector<ClaimedRange>> parse_claimed(std::uint16_t bucket, std::string_view text);
 std::string offset_text(const OffsetRegister& offset);
 std::optional<OffsetRegister> parse_offset(std::string_view text);
-
-// What may stand in a line of CLUSTER NODES: printable, no space, comma, quote or bracket.
-bool plain_name(std::string_view text, std::size_t bytes_max);
 
 }  // namespace vswim::core

@@ -1,11 +1,11 @@
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 
 #include <algorithm>
 
 #include "base/next_minor.hpp"
 #include "base/overloaded.hpp"
 #include "base/text.hpp"
-#include "core/slots/slot_table.hpp"
+#include "core/registers/slot_table.hpp"
 
 namespace vswim::core {
 
@@ -107,13 +107,6 @@ std::optional<Key> parse_shard_key(const ShardId& shard, std::string_view rest) 
 }
 
 }  // namespace
-
-bool plain_name(std::string_view text, std::size_t bytes_max) {
-  constexpr std::string_view refused = " ,\"'[]{}<>=\\";
-  return text.size() <= bytes_max && std::all_of(text.begin(), text.end(), [&](char c) {
-           return c > ' ' && c < '\x7f' && refused.find(c) == std::string_view::npos;
-         });
-}
 
 std::string key_text(const Key& key) {
   return std::visit(Overloaded{[](const NodeInfoKey& k) { return "node:" + k.node.hex() + ":info"; },

@@ -1,8 +1,8 @@
-#include "core/formation/word.hpp"
+#include "core/registers/formation.hpp"
 
 #include "base/overloaded.hpp"
 #include "base/text.hpp"
-#include "core/metadata.hpp"
+#include "core/registers/metadata.hpp"
 
 namespace vswim::core {
 
