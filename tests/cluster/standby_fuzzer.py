@@ -24,8 +24,9 @@ from tiers import PRESENT
 
 PROMOTIONS = 3
 DISTURBANCES = ("restart", "restart", "kill", "kill", "restart_all", "fail_over", "move_slot", "disconnect", "repeat_command")
-DISASTERS = ("shutdown", "kill", "freeze")
+DISASTERS = ("shutdown", "kill", "freeze", "one survives")
 STEP_LIMIT_S, SIGNAL_INTERVAL_S = 90, 15
+SOLITUDE_S = 5  # long enough to found a new shard
 
 
 @dataclasses.dataclass(frozen=True)
@@ -172,6 +173,9 @@ class Run:
             shut_down(old)
         elif disaster == "kill":
             old.kill()
+        elif disaster == "one survives":
+            for server in self.rng.sample(old.servers, len(old) - 1):
+                server.lose()
         else:
             for server in old:
                 server.stop()
@@ -183,9 +187,23 @@ class Run:
             self.standby.start()
         self.insist(lambda: self.take_over("FORCE"), "the standby takes over by force")
         self.serving, self.standby = self.standby, old
+        if self.rng.random() < 0.3:
+            self.lose_majority()
         for server in old:
-            server.cont() if server.stopped else server.start()
+            server.cont() if server.alive() else server.start()
         return written_before
+
+    def lose_majority(self):
+        """A primary of the promoted cluster goes on alone, and still has to fence the old cluster afterwards."""
+        primaries = happens(lambda: list(filter(is_primary, self.serving)), STEP_LIMIT_S)
+        survivor = self.rng.choice(primaries)
+        others = [server for server in self.serving if server is not survivor]
+        for server in others:
+            server.stop()
+        self.note(f"CLUSTER FAILOVER TAKEOVER ({survivor}): {attempt(survivor, 'CLUSTER', 'FAILOVER', 'TAKEOVER')}")
+        time.sleep(SOLITUDE_S)
+        for server in others:
+            server.cont()
 
     def promote(self):
         is_forced = self.has_diverged = self.rng.random() < 0.5

@@ -93,6 +93,12 @@ std::vector<std::string> configuration_remarks(const Machine& m) {
     remarks.push_back(
         "users that came from the other cluster are in memory only, and CONFIG REWRITE keeps them: " +
         listed(s.unsaved_users));
+  if (is_follower(m) && m.engine.report.replicas < m.settings.replicas_needed)
+    remarks.push_back(
+        "after a takeover its shard refuses writes until it has " +
+        std::to_string(m.settings.replicas_needed) +
+        " of the replicas that swim.min-sync-replicas or min-replicas-to-write asks for, and it has " +
+        std::to_string(m.engine.report.replicas));
   return remarks;
 }
 

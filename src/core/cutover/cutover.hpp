@@ -6,7 +6,7 @@
 //   source/monitor.hpp   reads the source's topology      shard_cutover.hpp  moves one shard's slots
 //   source/lag_meter.hpp measures the lag                 coordinator.hpp    keeps the shards in step
 //   placement.hpp        says who follows which shard     successors.hpp     chooses among copies
-//   fence.hpp            keeps the source from serving afterwards
+//   fence.hpp            keeps the source from serving    reservation.hpp    keeps other standbys out
 //
 // The files that include state.hpp connect them to Core.
 #pragma once
@@ -14,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/time.hpp"
 #include "contract/types.hpp"
@@ -51,7 +52,13 @@ bool is_settled_without_slots(
 bool awaits_slots(
     const Machine& m);  // This cluster is to get its slots from a source, and does not have all of them.
 
+// ---- for a shard that is founded in place of one without a majority ----
+bool was_demoted(const Machine& m);
+contract::Batch inherited_records(const Machine& m, const SlotSet& slots);
+
 // ---- for clients and operators ----
+std::vector<std::string> fence_warnings(
+    const Machine& m);                               // about servers of the source that refuse the fence
 const source::Topology* topology(const Machine& m);  // It is null until a server of the source has answered.
 const source::Shard* followed_shard(const Machine& m);  // the one whose data this server has, or null
 std::shared_ptr<const OutsideRoutes> routes(

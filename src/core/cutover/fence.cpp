@@ -24,6 +24,18 @@ bool is_standby(const Reply& cluster_info) {
   return !followed.empty() && followed != "nobody-yet";
 }
 
+// It is empty unless the server has refused the login or a command of the probe.
+std::string_view refusal_in(const ServerResponse& response) {
+  const auto is_refusal = [](std::string_view error) {
+    const auto code = error.substr(0, error.find(' '));
+    return code == "WRONGPASS" || code == "NOAUTH" || code == "NOPERM" || code == "DENIED";
+  };
+  for (const auto& reply : response.replies) {
+    if (is_refusal(reply_error(reply))) return reply_error(reply);
+  }
+  return is_refusal(response.error) ? response.error : std::string_view{};
+}
+
 }  // namespace
 
 ServerCommands Fence::probe() {
@@ -56,7 +68,13 @@ ServerCommands Fence::on_probe(const ServerAddress& server, const ServerResponse
   const auto& replies = response.replies;
   const auto state = response.is_complete(probe().size()) ? source::parse_server_state(replies[0], replies[1])
                                                           : std::nullopt;
-  if (!state) return {};
+  refusals_.erase(server);
+  if (!state) {
+    constexpr std::size_t longest_refusal = 200;
+    if (const auto refusal = refusal_in(response); !refusal.empty())
+      refusals_[server] = refusal.substr(0, longest_refusal);
+    return {};
+  }
   const auto info = reply_text(replies[0]);
   const auto id = source::module_node_id(info);
   const bool is_set = state->runs_module && state->is_standalone;

@@ -7,6 +7,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -41,6 +42,8 @@ class Fence {
   ServerCommands on_probe(const ServerAddress& server, const ServerResponse& response, const OwnShard& own);
   // These must be remembered across a restart, because their cluster may take over from this one later.
   std::vector<ServerAddress> retired() const { return {retired_.begin(), retired_.end()}; }
+  // The servers that are running, and do not let this one log in or look. The values are their errors.
+  const std::map<ServerAddress, std::string>& refusals() const { return refusals_; }
 
  private:
   ServerAddress old_primary_;
@@ -48,6 +51,7 @@ class Fence {
   bool is_turn_of_old_primary_ = false;
   std::deque<ServerAddress> others_;  // in the order in which they are probed
   std::set<ServerAddress> retired_;   // These have joined or followed this cluster.
+  std::map<ServerAddress, std::string> refusals_;
 };
 
 }  // namespace vswim::core::cutover

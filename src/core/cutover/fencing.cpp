@@ -8,13 +8,16 @@ namespace vswim::core::cutover {
 namespace {
 
 std::vector<ServerAddress> unfenced_servers(const Machine& m) {
-  if (source_record(m) == nullptr || !source_record(m)->followed) return {};
-  auto servers = source_servers(m);
-  if (topology(m) == nullptr || source_is_this_cluster(m)) return servers;
-  for (const auto& node : topology(m)->nodes) {
-    if (const auto address = parse_address(node.address)) servers.push_back(*address);
-  }
+  const auto* record = source_record(m);
+  if (record == nullptr || (!record->followed && record->unfenced.empty())) return {};
+  auto servers = servers_of_source(m);
+  servers.insert(servers.end(), record->unfenced.begin(), record->unfenced.end());
   return servers;
+}
+
+std::string warning_text(const ServerAddress& server, const std::string& refusal) {
+  return server.text() + " of the old cluster cannot be fenced, and may accept writes. It answers \"" +
+         refusal + "\". Stop it, or let primaryuser log in there";
 }
 
 void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& response) {
@@ -24,8 +27,11 @@ void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& res
   // The history of a loaded dump may be that of the source, which its own replicas continue too.
   const auto& engine = m.engine.report;
   const auto own_history = engine.history == engine.loaded.history ? "" : engine.history;
+  const bool was_refusing = s.fence->refusals().contains(server);
   auto commands =
       s.fence->on_probe(server, response, {m.log.slots().owned(), own_history, is_member, generation(m)});
+  if (!was_refusing && s.fence->refusals().contains(server))
+    m.note(NoteLevel::warning, warning_text(server, s.fence->refusals().at(server)));
   if (commands.empty()) return;
   const bool is_native = commands.back().front() == "QUIT";
   m.note(
@@ -39,6 +45,24 @@ void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& res
 }
 
 }  // namespace
+
+std::vector<ServerAddress> servers_of_source(const Machine& m) {
+  std::set<ServerAddress> servers(source_servers(m).begin(), source_servers(m).end());
+  if (topology(m) != nullptr && !source_is_this_cluster(m)) {
+    for (const auto& node : topology(m)->nodes) {
+      if (const auto address = parse_address(node.address)) servers.insert(*address);
+    }
+  }
+  return {servers.begin(), servers.end()};
+}
+
+std::vector<std::string> fence_warnings(const Machine& m) {
+  std::vector<std::string> warnings;
+  if (!m.cutover->fence || m.cutover->was_ended) return warnings;
+  for (const auto& [server, refusal] : m.cutover->fence->refusals())
+    warnings.push_back(warning_text(server, refusal));
+  return warnings;
+}
 
 void step_fence(Machine& m) {
   auto& s = *m.cutover;

@@ -215,7 +215,7 @@ void follow_command(Machine& m, const Invocation& call) {
   if ((takes_over || demotes) && !call.caller.can_block)
     return refuse("ERR this takes a moment, which a transaction and a script cannot wait");
   if (demotes) return cutover::demote_command(m, call);
-  if (cutover::source_servers(m).empty())
+  if (cutover::source_servers(m).empty() && !(is("end") && cutover::cutover_record(m) != nullptr))
     return refuse(m.leased()
                       ? "ERR swim.follow names no other cluster"
                       : "ERR swim.follow names no other cluster, and a demotion is not known until this "

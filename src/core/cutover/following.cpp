@@ -24,6 +24,14 @@ bool has_to_form_anew(const Machine& m) {
          !cluster_has_slots(m) && m.view.members().size() >= m.settings.follow.size();
 }
 
+// A server that joins with swim.follow after the cutover, when the source is gone, is an ordinary empty primary.
+bool has_nothing_to_follow(const Machine& m) {
+  const auto& s = *m.cutover;
+  return s.is_complete && m.settings.slots && s.monitor.has_lost_source() && topology(m) == nullptr &&
+         m.leased() && m.only_member() && source_record(m) == nullptr && m.engine.known &&
+         !m.engine.report.loading && m.engine.report.keys == 0 && every_slot_has_owner(m);
+}
+
 void begin_again_if_demoted(Machine& m) {
   auto& s = *m.cutover;
   const auto* record = source_record(m);
@@ -40,6 +48,7 @@ void update_progress(Machine& m) {
   const auto before = std::pair(s.shard_has_had_slots, s.is_complete);
   s.shard_has_had_slots =
       s.shard_has_had_slots || (m.leased() && shard_may_serve(m));  // Otherwise the log may be old.
+  s.shard_has_had_slots = s.shard_has_had_slots || has_nothing_to_follow(m);
   if (!s.is_complete && has_to_form_anew(m)) {
     m.note(NoteLevel::notice,
            "all servers of swim.follow run this module and have no keys: forming a new set");
@@ -115,7 +124,13 @@ void record_source(Machine& m) {
 
 void step(Machine& m) {
   auto& s = *m.cutover;
-  if (source_servers(m).empty() || m.view.members().empty()) return;
+  if (m.view.members().empty()) return;
+  publish_record_copy(m);
+  if (source_servers(m)
+          .empty()) {  // A server that has joined a promoted cluster needs no swim.follow to keep up its fence.
+    if (!s.was_ended) step_fence(m);
+    return;
+  }
   begin_again_if_demoted(m);
   if (!s.was_ended) {
     update_progress(m);
@@ -285,7 +300,10 @@ std::string followed_text(const Machine& m) {
 }
 
 std::optional<Duration> lag(const Machine& m, Instant now) {
-  return is_follower(m) ? m.cutover->lag.lag(now) : std::nullopt;
+  const auto measured = is_follower(m) ? m.cutover->lag.lag(now) : std::nullopt;
+  // A primary that has given its slots to another standby still answers, but the writes go there.
+  if (!measured || !m.cutover->monitor.has_lost_source() || topology(m) == nullptr) return measured;
+  return std::max(*measured, now - topology(m)->read_at);
 }
 
 std::optional<Standby> standby(const Machine& m) {

@@ -19,9 +19,6 @@ constexpr std::string_view no_copy_suffix = " new";
 
 std::string follower_key(const NodeId& node) { return "node:" + node.hex() + ":follows"; }
 
-// This copy of the source record outlasts CLUSTER FAILOVER TAKEOVER, which begins a new log.
-std::string source_key(const NodeId& node) { return "node:" + node.hex() + ":source"; }
-
 bool has_data(const EngineReport& engine) { return engine.keys > 0 || engine.link_up; }
 
 // ---- the other followers ----
@@ -249,11 +246,6 @@ void step_placing(Machine& m) {
   if (topology(m) != nullptr) leave_abandoned_shard(m);
 }
 
-std::optional<FollowedShard> published_source(const Machine& m) {
-  const auto* text = m.view.global().value(source_key(m.view.self()));
-  return text == nullptr ? std::nullopt : parse_followed_fields(*text);
-}
-
 void publish_place(Machine& m) {
   auto& s = *m.cutover;
   if (!next_may_go(m, s.place.gossip)) return;
@@ -265,17 +257,11 @@ void publish_place(Machine& m) {
   const auto primary = s.takeover.machine.is_idle()
                            ? primary_to_follow(m)
                            : std::optional(s.takeover.machine.record().source.primary);
-  add_if_changed(
-      m, batch, follower_key(m.view.self()),
-      primary ? std::optional(primary->text().append(has_copy ? "" : no_copy_suffix)) : std::nullopt);
-  if (const auto* record = source_record(m);
-      record != nullptr && m.leased() && s.place.published != *record) {
-    s.place.published = *record;
-    constexpr std::size_t longest_value = 1'000;
-    const auto text = record->followed && !record->has_served ? followed_fields(*record->followed) : "";
-    add_if_changed(m, batch, source_key(m.view.self()),
-                   text.empty() || text.size() > longest_value ? std::nullopt : std::optional(text));
-  }
+  // Nobody should join a follower that is leaving its shard.
+  add_if_changed(m, batch, follower_key(m.view.self()),
+                 primary && !a_node_moves(m)
+                     ? std::optional(primary->text().append(has_copy ? "" : no_copy_suffix))
+                     : std::nullopt);
   if (!m.settings.slots) {  // The Sentinel port knows only gossip.
     const bool follows = topology(m) != nullptr && !s.was_ended && !(s.is_complete && cluster_has_slots(m));
     const auto* source = follows ? &topology(m)->shards.front().primary : nullptr;

@@ -54,10 +54,8 @@ void add_row(const Machine& m, const Reports& reports, Readiness::Row row, Readi
 
 void add_shard(const Machine& m, const Reports& reports, const source::Shard& shard, Readiness& result) {
   const auto primary = shard.primary.text(), slots = slots_text(shard.slots, ranges_shown);
-  if (!shard.unsupported_redis.empty())
-    result.missing.push_back(
-        primary + " runs Redis " + shard.unsupported_redis +
-        ", whose writes and dumps Valkey cannot all read: only Redis 6.2 to 7.2 can be followed");
+  if (auto reason = why_source_is_unreadable(m, shard); !reason.empty())
+    result.missing.push_back(std::move(reason));
   add_row(m, reports, {slots, primary}, result);
   if (!shard.answers) result.missing.push_back(primary + " (slots " + slots + ") does not answer");
   if (shard.is_migrating)
@@ -87,6 +85,13 @@ void add_source(const Machine& m, const Reports& reports, const source::Topology
     result.notes.emplace_back(
         "that cluster runs this module, too. It is followed and not joined, because it has another "
         "swim.follow or swim.cluster-name");
+  for (const auto& node : source.nodes) {
+    if (source.runs_module && !node.is_alive && !source_is_this_cluster(m))
+      result.notes.push_back(
+          node.address +
+          " is down, and will not learn of a takeover. If it returns without the rest of its shard, CLUSTER "
+          "FAILOVER TAKEOVER or swim.serve-without-majority would let it serve its old slots");
+  }
   if (result.silence != Duration{})
     result.missing.push_back("the cluster that is followed has not answered for " +
                              std::to_string(result.silence.ms() / 1'000) + " s");
@@ -116,6 +121,8 @@ Readiness assess(const Machine& m, const Reports& reports) {
   result.silence = monitor.silence(m.now).value_or(Duration{});
   for (const auto& [node, report] : reports) {
     if (report.may_lack_writes) result.notes.push_back(report.loss);
+    if (result.is_complete && report.reached != Stage::complete) continue;
+    for (const auto& note : report.notes) result.notes.push_back(member_address(m, node) + ": " + note);
   }
   if (result.is_complete && m.settings.slots && unserved_slots(m).all()) {
     result.is_complete = false;
@@ -124,9 +131,6 @@ Readiness assess(const Machine& m, const Reports& reports) {
   if (m.cutover->is_complete) return result;
   if (may_list_former_slots(m))
     result.missing.emplace_back("this server has just started, and still lists the slots that it had before");
-  for (const auto& [node, report] : reports) {
-    for (const auto& note : report.notes) result.notes.push_back(member_address(m, node) + ": " + note);
-  }
   if (const auto* source = topology(m)) {
     add_source(m, reports, *source, result);
   } else {

@@ -32,13 +32,13 @@ std::uint64_t keys_to_compare(const Machine& m, const source::Shard& shard) {
   return keys;
 }
 
-// The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones.
-// Or this shard has taken writes of its own.
+// The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
+// even if its history gets a new id meanwhile. Or this shard has taken writes of its own.
 bool would_lose_data(const Machine& m, const source::Shard& shard) {
   const auto& own = m.engine.report;
   return shard.answers && own.keys > 0 && !shard.includes(own.history, own.offset) &&
          ((keys_to_compare(m, shard) * 2 < own.keys && !was_running_at_last_write(m, shard)) ||
-          (shard.continues(refused_history(m)) && VSWIM_RULE(cutover_refusal_lasts)) || has_served(m));
+          (!refused_history(m).empty() && VSWIM_RULE(cutover_refusal_lasts)) || has_served(m));
 }
 
 bool source_is_sound(Machine& m) {
@@ -53,11 +53,12 @@ bool source_is_sound(Machine& m) {
   return refusal.empty();
 }
 
-// Valkey cannot load the dumps of Redis 7.4, and would lose its own copy in the attempt.
+// The server would lose its own copy in the attempt to load such a dump.
 // The dump of a native primary describes its open slot imports, and a server without cluster mode crashes when it loads these.
 bool sends_unloadable_dump(Machine& m) {
   const auto* shard = followed_shard(m);
-  if (shard != nullptr && !shard->unsupported_redis.empty() && m.engine.report.keys > 0) return true;
+  if (shard != nullptr && !why_source_is_unreadable(m, *shard).empty() && m.engine.report.keys > 0)
+    return true;
   if (shard == nullptr || !shard->is_migrating || topology(m)->runs_module) return false;
   warn_once(m, shard->primary.text() + " is migrating slots: this server connects to it when that has ended");
   return true;
@@ -65,6 +66,15 @@ bool sends_unloadable_dump(Machine& m) {
 
 bool accepts_any_source(const Machine& m) {
   return m.cutover->safeguards.accepts_source || m.cutover->place.is_reassigned;
+}
+
+// Offsets are compared within a term, and a full sync may begin them anew. Without a new term, a replica that has missed that sync
+// could pass for newer than its follower.
+bool needs_new_term(const Machine& m) {
+  const auto* shard = followed_shard(m);
+  const auto& own = m.engine.report;
+  return shard != nullptr && own.keys > 0 && !shard->includes(own.history, own.offset) && leads_shard(m) &&
+         m.engine.told && m.engine.told->reign == m.log.primaryship()->revision.minor && !m.only_member();
 }
 
 // The module has not seen the data of this server before, although its state file says that its shard has slots.
@@ -91,6 +101,17 @@ void step_safeguards(Machine& m) {
   if (is_follower(m) && m.leased() && cutover_record(m) == nullptr && !own.link_up && own.keys > 0 &&
       !primary_to_follow(m))
     m.cutover->safeguards.is_detached = true;
+}
+
+// From 9.1 on, a primary writes its dump in the format of its replica.
+std::string why_source_is_unreadable(const Machine& m, const source::Shard& shard) {
+  if (!shard.unsupported_redis.empty())
+    return shard.primary.text() + " runs Redis " + shard.unsupported_redis +
+           ", whose writes and dumps Valkey cannot all read: only Redis 6.2 to 7.2 can be followed";
+  if (shard.valkey_version.starts_with("9.0.") && m.settings.server_version.starts_with("8."))
+    return shard.primary.text() + " runs Valkey " + shard.valkey_version + ", whose dumps Valkey " +
+           m.settings.server_version + " cannot read: upgrade the servers of this cluster";
+  return "";
 }
 
 // ---- a source that comes back without its data ----
@@ -137,6 +158,10 @@ bool may_connect_to_source(Machine& m) {
   } else {
     s.is_detached = !(own.keys == 0 || accepts_any_source(m) || takes_over || source_is_sound(m)) ||
                     sends_unloadable_dump(m);
+    if (!s.is_detached && !takes_over && needs_new_term(m)) {
+      propose_itself(m);
+      s.is_detached = true;
+    }
   }
   return !s.is_detached;
 }

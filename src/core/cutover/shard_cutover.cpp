@@ -115,6 +115,7 @@ std::optional<bool> ShardCutover::write(Write what, Output& out) {
 void ShardCutover::begin(const FollowedShard& source) {
   record_ = {source};
   copy_ = Copy::follows;
+  source_was_taken_ = false;
   error_.clear();
 }
 
@@ -173,16 +174,15 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
                               {"CLUSTER", "GETSLOTMIGRATIONS"}},
                              out);
   if (!response) return std::nullopt;
-  if (response->replies.empty() && order_.forced_slots) return claim_without_source();
-  if (!response->error.empty()) return fail(response->error, Releasing{});
-  if (const auto error = error_of_pause(response->replies); !error.empty())
-    return fail(std::string(error), Releasing{});
+  const std::string error(response->error.empty() ? error_of_pause(response->replies) : response->error);
+  if (!error.empty()) return order_.forced_slots ? claim_without_source() : fail(error, Releasing{});
   const auto state = source::parse_server_state(response->replies[2], response->replies[1]);
   if (!state || !state->position) return fail("it is no primary any more", Releasing{});
   const auto& slots = record_.source.slots;
   const bool were_deleted = state->slots.none() && (state->slots_of_others & slots).none();
   if (were_deleted && !in.cluster_has_slots && !order_.forced_slots)
     return fail("it has no slots any more, so another standby may have taken over", Releasing{});
+  source_was_taken_ = were_deleted && order_.forced_slots;
   // A migration of a source with the module goes on during the pause.
   const bool is_migrating = state->has_open_slots || source::lists_open_migration(response->replies.back());
   if (!state->is_standalone && !were_deleted && (is_migrating || state->slots != slots))
@@ -231,8 +231,11 @@ ShardCutover::Next ShardCutover::advance(const Blocking& phase, const Input& in,
            out);
   if (!response) return std::nullopt;
   if (const auto error = response->replies.empty() ? "" : reply_error(response->replies.front());
-      !error.empty())
+      !error.empty()) {
+    if (order_.forced_slots)
+      return claim_without_source();  // A primary without a majority cannot delete its slots.
     return fail(std::string(error), Inspecting{in.now + inspection_interval, phase.pause});
+  }
   const auto position =
       response->is_complete(2) ? source::primary_position(reply_text(response->replies[1])) : std::nullopt;
   if (!position) return Inspecting{in.now, phase.pause};
@@ -248,7 +251,7 @@ ShardCutover::Next ShardCutover::advance(const Draining& phase, const Input& in,
 }
 
 ShardCutover::Phase ShardCutover::claim(const std::optional<WriteBlock>& block, Copy copy) {
-  if (!has_final_copy()) copy_ = copy;
+  if (!has_final_copy()) copy_ = source_was_taken_ ? Copy::incomplete : copy;
   error_.clear();
   record_.is_complete = !block || block->by_deleting_slots || !VSWIM_UNIT_RULE(cutover_closes_first);
   return Claiming{block};

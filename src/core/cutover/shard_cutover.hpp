@@ -170,6 +170,7 @@ class ShardCutover {
   Order order_;
   CutoverRecord record_;
   Copy copy_ = Copy::follows;
+  bool source_was_taken_ = false;  // Another standby has its slots, and may have taken writes since.
   std::string error_;
 };
 

@@ -45,7 +45,6 @@ struct Following {
     std::string offered;         // a shard that nobody follows, for which this server is the spare,
     Instant offered_since{};     // and since when
     Instant next_check{};
-    std::optional<SourceRecord> published;
     Ticket gossip;
   } place;
 
@@ -92,6 +91,10 @@ struct State : Following {
   std::optional<Coordinator> coordinator;  // follow_command.cpp
   std::map<std::uint64_t, Reports> polls;  // follow_command.cpp
   std::optional<CommandTicket> demoting_client;
+  struct RecordCopy {                                        // record_copy.cpp
+    std::pair<std::uint64_t, contract::Revision> log_state;  // at which the copy was last found to be current
+    Ticket write;
+  } record_copy;
 };
 
 // ---- following.cpp ----
@@ -113,11 +116,16 @@ bool demote(Machine& m,
 // ---- placing.cpp ----
 void step_placing(Machine& m);
 void publish_place(Machine& m);
-std::optional<FollowedShard> published_source(const Machine& m);
 std::vector<Group> groups(const Machine& m);
+
+// ---- record_copy.cpp ----
+void publish_record_copy(Machine& m);
+std::optional<FollowedShard> published_source(const Machine& m);
 
 // ---- safeguards.cpp ----
 std::string why_source_is_refused(const Machine& m);  // It is empty if the source is not refused.
+std::string why_source_is_unreadable(const Machine& m,
+                                     const source::Shard& shard);  // It is empty if it can be read.
 std::string refused_history(const Machine& m);
 bool keeps_newer_copy(Machine& m, const ShardId& place);
 bool awaits_first_topology(const Machine& m);
@@ -135,6 +143,7 @@ void on_request(Machine& m, const NodeId& from, const Request& request);
 
 // ---- fencing.cpp ----
 void step_fence(Machine& m);
+std::vector<ServerAddress> servers_of_source(const Machine& m);
 
 // ---- follow_command.cpp ----
 bool step_coordinator(Machine& m);  // Returns true if it has sent a request to this server itself.

@@ -57,6 +57,25 @@ struct Choice {
   SlotSet assigned;
 };
 
+using Choices = std::multimap<ServerAddress, Choice>;
+
+// If the source was created anew with fewer shards, several followers hold back from one primary, each with other slots.
+void add_other_withheld_copies(const Reports& reports, Choices& choices) {
+  SlotSet chosen;
+  for (const auto& [primary, choice] : choices) chosen |= choice.best->second.with_keys;
+  std::vector<Entry> withheld;
+  for (const auto& entry : reports) {
+    if (entry.second.copy == CopyKind::withheld && entry.second.with_keys.any()) withheld.push_back(&entry);
+  }
+  std::ranges::sort(withheld, ranks_before);
+  for (const Entry entry : withheld) {
+    const auto primary = parse_address(entry->second.primary);
+    if (!primary || (entry->second.with_keys & chosen).any()) continue;
+    chosen |= entry->second.with_keys;
+    choices.emplace(*primary, Choice{entry, {}, {}});
+  }
+}
+
 // A primary that has answered a moment ago will say which slots it has.
 bool is_in_touch(const Report& report) { return report.is_linked && report.lag && *report.lag < seconds(1); }
 
@@ -75,11 +94,12 @@ std::optional<NodeId> replica_with_newer_copy(const Reports& reports) {
 
 Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,
                              const SlotSet& unserved, const HasAddress& has_address) {
-  std::map<ServerAddress, Choice> choices;
+  Choices choices;
   for (const auto& entry : reports) {
     const auto primary = parse_address(primary_of(entry.second, reports));
     if (!primary) continue;
-    auto& choice = choices[*primary];
+    const auto known = choices.find(*primary);
+    auto& choice = (known == choices.end() ? choices.emplace(*primary, Choice{}) : known)->second;
     if (choice.best == nullptr || ranks_before(&entry, choice.best)) choice.best = &entry;
     choice.listed |= entry.second.slots;
   }
@@ -94,6 +114,7 @@ Successors choose_successors(const Reports& reports, const std::vector<FollowedS
     if (const auto found = choices.find(shard.primary); found != choices.end())
       found->second.listed |= shard.slots;
   }
+  add_other_withheld_copies(reports, choices);
   Successors result;
   result.without_copy = unserved;
   const auto assign = [&](const auto& wanted_by) {

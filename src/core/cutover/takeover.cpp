@@ -21,9 +21,12 @@ std::string loss_text(const Machine& m) {
   const auto& engine = m.engine.report;
   auto text = "writes to slots " + slots_text(slots, ranges_named) + " may be missing: those that " +
               primary.text() + " acknowledged behind offset " + std::to_string(engine.offset);
-  if (const auto age = m.cutover->lag.lag(m.now))
-    return text + ", within the last " + std::to_string(age->ms()) + " ms";
-  return text + (m.copy.is_current() ? "" : "; its follower has had no link to it since it was started");
+  if (const auto age = lag(m, m.now)) {
+    text += ", within the last " + std::to_string(age->ms()) + " ms";
+  } else if (!m.copy.is_current()) {
+    text += "; its follower has had no link to it since it was started";
+  }
+  return slots.all() ? text : text + ". Slots that moved to it in that time may lack older keys too";
 }
 
 std::string error_of_copy(const Machine& m, const std::string& primary) {
@@ -88,7 +91,7 @@ Report own_report(const Machine& m, std::uint64_t id, bool with_slots) {
   Report report{id, s.shard_has_had_slots ? Stage::complete : machine.reached()};
   report.may_lack_writes = !s.takeover.loss.empty();
   report.loss = s.takeover.loss;
-  report.notes = configuration_remarks(m);
+  report.notes = s.shard_has_had_slots ? fence_warnings(m) : configuration_remarks(m);
   if (!machine.is_idle()) report.error = machine.error();
   if (machine.is_idle() && !m.leased() && m.engine.report.keys > 0 && !s.shard_has_had_slots)
     report.error = "the shard of " + m.name_of(m.view.self()) +
@@ -171,6 +174,7 @@ void write_to_log(Machine& m, Write what) {
     if (s.machine.leaves_source_unfenced()) {
       remaining.followed = record.source;
       remaining.servers = m.cutover->demoted_to;
+      remaining.unfenced = servers_of_source(m);
     }
     batch.push_back(record_write(m, SourceRecord::key, record_text(remaining)));
   }

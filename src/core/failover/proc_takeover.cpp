@@ -6,6 +6,7 @@
 // Who does not hear it, because nobody who knows can be reached, serves on, until the two meet. Who gives way
 // tells what it drops. A substitute (proc_substitute.cpp) is founded and followed in the same way.
 #include <algorithm>
+#include <iterator>
 
 #include "base/mutation.hpp"
 #include "core/data/discarded_writes.hpp"
@@ -33,7 +34,7 @@ void found_shard(Machine& m, const Founding& founding) {
   const auto key = heir_key(founding.of);
   if (founding.by_user) batch.push_back({key, own.hex(), m.view.global().revision(key)});
   // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
-  order(m, contract::UpdateGossip{{}, contract::Scope::global, std::move(batch), true}, {});
+  save_gossip(m, std::move(batch));
   delay_bootstrap(m, m.settings.lease_ttl);
 }
 
@@ -91,6 +92,7 @@ void leave_with_slots(Machine& m, bool by_user) {
     const auto owner = m.table.owner[slot];
     if (owner != RoutingTable::unowned && owner == m.table.own_route) taken.set(slot);
   }
+  if (cutover::was_demoted(m)) taken.reset();  // Its saved gossip may be older than that.
   const auto slots = "this node founds a shard of its own with the " + std::to_string(taken.count()) +
                      " slots of the old one. ";
   m.note(NoteLevel::warning,
@@ -126,6 +128,7 @@ contract::Batch inherited_registers(const Machine& m) {
   if (founding == nullptr) return {};
   auto batch = claim_batch(m, founding->slots);
   if (founding->is_enabled) batch.push_back({std::string(enabled_key), "yes", std::nullopt});
+  std::ranges::move(cutover::inherited_records(m, founding->slots), std::back_inserter(batch));
   return batch;
 }
 

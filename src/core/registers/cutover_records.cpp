@@ -36,7 +36,7 @@ std::string record_text(const SourceRecord& record) {
          (record.followed ? followed_fields(*record.followed) : "") +
          (record.has_rejected_writes ? " rejected=1" : "") + " refused=" + record.refused_history +
          " retired=" + addresses_text(record.retired) + (record.has_served ? " served=1" : "") +
-         " generation=" + std::to_string(record.generation);
+         " generation=" + std::to_string(record.generation) + " unfenced=" + addresses_text(record.unfenced);
 }
 
 SourceRecord parse_source_record(std::string_view text) {
@@ -49,7 +49,8 @@ SourceRecord parse_source_record(std::string_view text) {
           std::string(field_of(text, "refused")),
           addresses("retired"),
           field_of(text, "served") == "1",
-          parse_number(field_of(text, "generation"), UINT32_MAX).value_or(0)};
+          parse_number(field_of(text, "generation"), UINT32_MAX).value_or(0),
+          addresses("unfenced")};
 }
 
 std::string_view field_of(std::string_view fields, std::string_view name) {

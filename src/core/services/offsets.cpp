@@ -13,8 +13,10 @@ constexpr Duration soonest = milliseconds(2), latest = milliseconds(50);
 // An offset only counts within one replication history. A replica without a link may be far into one that has ended.
 bool is_behind_in_other_history(const Machine& m, const DataVersion& theirs) {
   if (!theirs.known() || has_history(m, theirs.history)) return false;
-  const Age age = compare(theirs, m.copy.version());
-  return age != Age::equal && age != Age::newer;
+  const DataVersion own =
+      m.copy.version();  // Until its first write, a primary has the version of the history before.
+  const Age age = compare(theirs, own);
+  return age != Age::equal && (age != Age::newer || theirs.history != own.history);
 }
 }  // namespace
 

@@ -32,6 +32,11 @@ Ticket write_gossip(Machine& m, contract::Scope scope, contract::Batch batch, Th
   return order(m, contract::UpdateGossip{{}, scope, std::move(batch)}, std::move(then));
 }
 
+Ticket save_gossip(Machine& m, contract::Batch batch, Then then) {
+  return order(m, contract::UpdateGossip{{}, contract::Scope::global, std::move(batch), true},
+               std::move(then));
+}
+
 Ticket move_node(Machine& m, contract::Operation operation, Then then, std::optional<CommandTicket> client) {
   const auto ticket = order(m, std::move(operation), std::move(then));
   auto& asked = m.orders.in_flight.at(ticket);

@@ -31,6 +31,8 @@ struct Orders {
 Ticket order(Machine& m, contract::Operation operation, Then then = {});
 Ticket write_log(Machine& m, contract::Batch batch, Then then = {});
 Ticket write_gossip(Machine& m, contract::Scope scope, contract::Batch batch, Then then = {});
+Ticket save_gossip(Machine& m, contract::Batch batch,
+                   Then then = {});  // global gossip that has to outlast a crash
 // One at a time. This node's role stays as it is until `client` has its answer.
 Ticket move_node(Machine& m, contract::Operation operation, Then then, std::optional<CommandTicket> client);
 

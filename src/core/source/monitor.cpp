@@ -116,6 +116,7 @@ void Monitor::begin_round(Instant now, const Settings& settings) {
 }
 
 void Monitor::finish_round(Instant now) {
+  has_lost_source_ = !round_->topology;
   if (round_->topology) {
     topology_ = std::move(round_->topology);
     topology_->read_at = round_began_;

@@ -41,6 +41,9 @@ class Monitor {
 
   const std::optional<Topology>& topology() const { return topology_; }
   std::optional<Duration> silence(Instant now) const;  // the age of the topology, if that is out of date
+  bool has_lost_source() const {
+    return has_lost_source_;
+  }  // The last round has found no cluster with slots.
   const std::string& last_error() const { return last_error_; }
   std::uint64_t completed_rounds() const { return completed_rounds_; }
   // Other servers with the module that follow the same source, or wait for a place. They belong in one cluster with this one.
@@ -79,7 +82,7 @@ class Monitor {
   std::string last_error_;
   Instant round_began_{}, next_round_{};
   std::uint64_t completed_rounds_ = 0;
-  bool source_is_gone_ = false;
+  bool source_is_gone_ = false, has_lost_source_ = false;
 };
 
 }  // namespace vswim::core::source

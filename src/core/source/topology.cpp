@@ -109,6 +109,7 @@ void add_primary_info(Shard& shard, std::string_view info) {
   shard.uptime_s = info_number(info, "uptime_in_seconds");
   shard.keys = key_count(info);
   shard.unsupported_redis = unsupported_redis_version(info);
+  shard.valkey_version = info_value(info, "valkey_version");
   shard.replicas.clear();
   for (const auto line : split(info, '\n')) {
     const auto fields = line.find(":ip=");

@@ -25,7 +25,8 @@ struct Shard {
   std::uint64_t former_end = 0;         // the first offset of the former history that it does not have
   std::vector<ServerAddress> replicas;  // that are connected, with or without the module
   std::string unsupported_redis;        // its version, if Valkey does not know all of its commands and dumps
-  bool is_migrating = false;            // An atomic slot migration is under way.
+  std::string valkey_version;
+  bool is_migrating = false;  // An atomic slot migration is under way.
 
   bool continues(std::string_view other) const {
     return !other.empty() && (history == other || former_history == other);

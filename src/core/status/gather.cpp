@@ -191,6 +191,7 @@ Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool aske
     cluster.unfollowed = standby->unfollowed;
   }
   cluster.warnings = m.settings.warnings;
+  for (auto& warning : cutover::fence_warnings(m)) cluster.warnings.push_back(std::move(warning));
   const auto known = m.view.members().size();
   cluster.learning = known > 1 && m.now < m.status.settled_at;
   if (m.settings.shards > 0) {

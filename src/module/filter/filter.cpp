@@ -273,11 +273,12 @@ void Filter::on_keyless(const Call& call) {
   const Command& command = call.command;
   ClientState& client = call.client;
   inner.let_through(Instant{});
-  if (command.script) {
+  if (command.may_flush()) {
     const auto text = router.refusal_of(command, call.arguments);
     if (!text.empty()) return replacement.fail(call, text);
-    if (!client.in_transaction) inner.script_begins(command, call.arguments, ClientState::no_slot);
   }
+  if (command.script && !client.in_transaction)
+    inner.script_begins(command, call.arguments, ClientState::no_slot);
   if (command.pubsub) note_subscription(call);
   if (!command.write && !command.may_write) return;
   const bool publishes = command.special == Special::publish;

@@ -326,6 +326,9 @@ std::string Router::refusal_of(const Command& command, const Arguments& argument
   if (command.script) {
     if (!table_.slotless && traits_of(command, arguments).no_cluster)
       text = "ERR Can not run script on cluster, 'no-cluster' flag is set.";
+  } else if (command.special == Special::flush && situation_.native_replica && table_.awaits_cutover) {
+    // With replica-read-only no the server would allow it, and a takeover would then lose all keys.
+    text = "READONLY You can't write against a read only replica.";
   } else if (const auto refused = specials_.find(command.special, table_.slotless).refused) {
     text = refused(api_.GetServerVersion(), arguments.words());
   }
@@ -347,7 +350,10 @@ const Command* Router::subcommand(const Command& command, const Arguments& argum
 unsigned Router::checks_of(const Command& command, const Arguments& arguments) {
   if (command.script) return traits_of(command, arguments).checks(command.checks);
   const Command* part = subcommand(command, arguments);
-  return (part ? part : &command)->checks;
+  if (part != nullptr) return part->checks;
+  // SWIM.FOLLOW is needed most when the link is down, and the server does not know it.
+  const bool is_follow = command.special == Special::cluster && arguments.has(1, "follow");
+  return is_follow ? command.checks | Checks::stale : command.checks;
 }
 
 ScriptTraits Router::traits_of(const Command& command, const Arguments& arguments) {

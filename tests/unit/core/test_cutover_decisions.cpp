@@ -67,6 +67,16 @@ TEST_CASE("the source record and the further fields of messages are read as they
          report.with_keys == sent.with_keys));
 }
 
+TEST_CASE("copies with different slots all take over, even if they hold back from the same primary") {
+  Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")},
+                  {node('2'), follower("a:1", 6, "0-9", "7")},
+                  {node('3'), follower("a:1", 4, "0-9", "1")}};
+  for (auto& [id, report] : reports) report.copy = CopyKind::withheld;
+  CHECK(choose_successors(reports, {}, slots("0-9")).shards ==
+        std::map<NodeId, FollowedShard>{{node('1'), {{"a", 1}, slots("1")}},
+                                        {node('2'), {{"a", 1}, slots("0,2-9")}}});
+}
+
 TEST_CASE("the newest copy takes over, even from a server that does not know its primary") {
   Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")}, {node('2'), follower("a:1", 6, "0-9", "1")}};
   CHECK(choose_successors(reports, {}, slots("0-9")).shards.begin()->first == node('2'));

@@ -1,0 +1,230 @@
+#!/usr/bin/python3
+"""A standby keeps its copy, can be promoted, and keeps its fence up, also when several things go wrong together."""
+import pytest
+
+from clusters import survives_a_loss
+from expect import HOST
+from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
+from lifecycle_operator import attempt
+from test_follow import ON_DISK, command_takeover, follow, follows, list_of
+from test_newest_copy import shut_down
+from test_standby import (
+    KEYS, demote, native_source, promote_by_force, source_cluster, standby_of, wait_until_in_step, writable_halves,
+)
+
+pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
+
+
+def filled_native_source(shards, config=None):
+    source = native_source(shards, {"cluster-announce-ip": HOST} | (config or {}))  # A single server does not learn its address.
+    source.create_small(source[:], [])
+    source.keys = load_keys(source.addresses, KEYS)
+    return source
+
+
+def says(server, text):
+    wait_until(lambda: text in "\n".join(server.call("SWIM.FOLLOW")), f"SWIM.FOLLOW says {text!r} at {server}", 60)
+
+
+def primary_with_replicas(cluster):
+    def find():
+        return next((one for one in cluster if sum(follows(other, one) for other in cluster) == len(cluster) - 1), None)
+
+    return wait_until(find, "all other servers replicate from one", 60)
+
+
+def wait_until_fenced(source):
+    wait_until(lambda: source[0].cluster_info()["cluster_slots_assigned"] == "0", "the old cluster has lost its slots", 60)
+
+
+def test_a_follower_goes_on_holding_back_when_the_history_of_its_source_is_renamed():
+    source = filled_native_source(1, {"save": '""'})
+    (follower,) = standby_of(source, 1)
+    source.kill()
+    (source[0].folder / "dump.rdb").unlink(missing_ok=True)
+    source.start()
+    says(follower, "may have restarted without its data")
+    source.wait_ok()
+    load_keys(source.addresses, KEYS - 1, name="later")
+    source[0].cli("--rdb", source[0].folder / "backup.rdb")  # A primary gets a new replication id with its first replica.
+    source[0].call("SET", "after", "the backup")
+    source[0].call("SET", "one", "more")
+    says(follower, f"it has {KEYS + 1} keys")
+    equal(follower.call("DBSIZE"), KEYS, "the keys of the follower")
+
+
+def test_all_copies_are_promoted_after_the_source_was_created_anew_with_fewer_shards():
+    source = filled_native_source(3, {"save": '""'})
+    standby = standby_of(source, 3)
+    source.kill()
+    del source.servers[2]
+    for server in source:
+        for name in ("nodes.conf", "dump.rdb"):
+            (server.folder / name).unlink(missing_ok=True)
+    source.start().create_small(source[:], [])
+    wait_until(lambda: all("may have restarted without" in server.log() for server in standby), "all followers hold back", 60)
+    source.kill()
+    promote_by_force(standby)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+
+
+def test_a_replica_that_has_missed_a_full_sync_of_its_follower_does_not_pass_for_newer():
+    """A source that restarts from its append-only file counts its offset from 0 again."""
+    (primary,) = source = Cluster(1, config={"appendonly": "yes"}).start()
+    source.create_small(source[:], [])
+    standby = standby_of(source, 2)
+    follower = primary_with_replicas(standby)
+    (replica,) = set(standby) - {follower}
+    load_keys(source.addresses, KEYS)
+    wait_until(lambda: replica.call("DBSIZE") == KEYS, "the replica has all keys")
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    shut_down(primary)
+    primary.start()
+    wait_until(lambda: primary.call("SET", "last", "write"), "the source serves again")
+    wait_until(lambda: follower.call("DBSIZE") == KEYS + 1 and command_takeover(follower) == "OK", "the takeover", 60)
+    shut_down(follower)
+    check("handing primaryship to" not in follower.log(), "the follower has not handed over to a replica without the last write")
+
+
+def test_the_fence_outlasts_the_loss_of_the_majority():
+    source = source_cluster(1)
+    standby = standby_of(source, 3)
+    primary = primary_with_replicas(standby)
+    shut_down(source[0])
+    promote_by_force(standby)
+    wait_until(lambda: survives_a_loss(primary), "the replicas vote", 60)
+    shard = primary.call("CLUSTER", "MYSHARDID")
+    for server in set(standby) - {primary}:
+        server.lose()
+    wait_until(lambda: not attempt(primary, "SET", "key", 1), "the majority is lost")
+    primary.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    wait_until(lambda: primary.call("CLUSTER", "MYSHARDID") != shard and primary.call("SET", "key", 1), "a new shard serves")
+    equal(primary.cluster_info()["swim_takeover_generation"], "1", "the generation")
+    wait_until_fenced(source.start())
+
+
+def test_a_server_without_swim_follow_keeps_up_the_fence():
+    source = source_cluster(1)
+    (primary,) = standby = standby_of(source, 1)
+    shut_down(source[0])
+    promote_by_force(standby)
+    (added,) = Cluster(1).start()
+    added.call("CLUSTER", "MEET", *primary.address)
+    wait_until(lambda: added.call("CLUSTER", "REPLICATE", primary.id()), "it knows the primary")
+    wait_until(lambda: follows(added, primary), "it has the data")
+    wait_until(lambda: added.role() == "master" or not added.call("CLUSTER", "FAILOVER"), "it is the primary", every_s=1)
+    wait_until_fenced(source.start())
+
+
+def test_a_fence_that_cannot_log_in_is_reported():
+    source = source_cluster(1)
+    source[0].call("ACL", "SETUSER", "copy", "on", ">word", "+@all", "~*", "&*")
+    (primary,) = standby = standby_of(source, 1, {"primaryuser": "copy", "primaryauth": "word"})
+    shut_down(source[0])
+    promote_by_force(standby)
+    source.start()
+    says(primary, "cannot be fenced")
+    check("cannot be fenced" in str(primary.call("SWIM.STATUS")) and "cannot be fenced" in primary.log(), "status and log say it")
+    source[0].call("ACL", "SETUSER", "copy", "on", ">word", "+@all", "~*", "&*")
+    wait_until_fenced(source)
+    wait_until(lambda: "cannot be fenced" not in str(primary.call("SWIM.STATUS")), "the warning has gone")
+
+
+def test_a_demoted_server_that_has_lost_its_majority_takes_no_slots():
+    first = source_cluster(1, replicas=2)
+    wait_until(lambda: survives_a_loss(first[0]), "the replicas vote", 60)
+    second = standby_of(first, 1)
+    equal(command_takeover(second[0]), "OK", "the takeover")
+    demote(first, second)
+    wait_until_in_step(first)
+    survivor = primary_with_replicas(first)
+    for server in first:
+        server.stop()
+    for server in first:
+        server.lose()
+    survivor.start()
+    wait_until(lambda: survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), "the command is accepted")
+    wait_until(lambda: follows(survivor, second[0]), "it follows the promoted cluster again", 60)
+    equal(writable_halves(first), [], "what the demoted cluster takes writes for")
+
+
+def test_a_source_primary_without_a_majority_does_not_block_a_forced_promotion():
+    source = source_cluster(1, replicas=2)
+    wait_until(lambda: survives_a_loss(source[0]), "the replicas vote", 60)
+    standby = standby_of(source, 1)
+    for server in source[1:]:
+        server.stop()
+    wait_until(lambda: not attempt(source[0], "SET", "key", 1), "the majority is lost")
+    says(standby[0], "will not learn of a takeover")
+    promote_by_force(standby)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+
+
+def test_a_standby_that_serves_no_stale_data_can_be_promoted():
+    source = source_cluster(1)
+    standby = standby_of(source, 1, {"replica-serve-stale-data": "no"})
+    source.kill()
+    says(standby[0], "has no link")
+    promote_by_force(standby)
+
+
+def test_a_demoted_cluster_without_a_copy_is_told_how_to_serve_its_own_keys():
+    source = source_cluster(1)
+    standby = standby_of(source, 1)
+    equal(command_takeover(standby[0]), "OK", "the takeover")
+    standby.kill()
+    demote(source, standby)
+    wait_until(lambda: "SWIM.FOLLOW END" in command_takeover(source[0], "FORCE"), "the reply names the way")
+    source[0].call("SWIM.FOLLOW", "END")
+    wait_until(lambda: source[0].call("CLUSTER", "ADDSLOTSRANGE", 0, 16383), "it takes the slots")
+    equal(missing_keys(source.addresses, source.keys), [], "keys that are lost")
+
+
+def test_a_lack_of_replicas_is_noted_before_the_takeover():
+    says(standby_of(source_cluster(1), 1, {"swim.min-sync-replicas": 1})[0], "after a takeover its shard refuses writes")
+
+
+def test_a_promoted_cluster_grows_with_its_own_configuration_when_the_source_is_gone():
+    source = filled_native_source(1)
+    (primary,) = standby_of(source, 1)
+    equal(command_takeover(primary), "OK", "the takeover")
+    source.kill()
+    (added,) = Cluster(1, config=ON_DISK | {"swim.follow": list_of(source)}).start()
+    wait_until(lambda: added.call("CLUSTER", "MEET", *primary.address), "it joins")
+    wait_until(lambda: added.call("CLUSTER", "SETSLOT", 0, "IMPORTING", primary.id()), "it can take a slot")
+
+
+def test_a_second_standby_knows_that_it_has_fallen_behind():
+    source = source_cluster(1)
+    first, second = (standby_of(source, 1, {"swim.cluster-name": name}) for name in ("east", "west"))
+    equal(command_takeover(first[0]), "OK", "the takeover")
+    wait_until(lambda: int(second[0].cluster_info()["swim_follow_lag_ms"]) > 3000, "its lag grows")
+    promote_by_force(second)
+
+
+def test_a_writable_follower_refuses_to_flush_its_copy():
+    (follower,) = standby_of(source_cluster(1), 1, {"replica-read-only": "no"})
+    client = follower.connect()
+    for command in [("FLUSHALL",), ("FLUSHDB",), ("EVAL", "return redis.call('FLUSHALL')", 0)]:
+        check("read only" in str(client.ask(*command)), command)
+    client.pipeline([("MULTI",), ("FLUSHALL",), ("EXEC",)])
+    equal(follower.call("DBSIZE"), KEYS, "the keys of the follower")
+
+
+@pytest.mark.release
+@pytest.mark.versions("9.0", reason="only this release sends a dump that an older one cannot read")
+def test_a_follower_keeps_its_keys_when_the_source_is_upgraded_first():
+    (primary,) = source = Cluster(1, config=ON_DISK, version="8.1").start()
+    source.create_small(source[:], [])
+    load_keys(source.addresses, KEYS)
+    standby = Cluster(1, config={"swim.follow": list_of(source)}, version="8.1").start()
+    wait_until_in_step(standby)
+    shut_down(primary)
+    primary.version = "9.0"
+    primary.start()
+    says(standby[0], "upgrade the servers of this cluster")
+    equal((standby[0].call("DBSIZE"), follow(standby[0])["shards"][0]["linked"]), (KEYS, False), "its keys and its link")
+
+
+if __name__ == "__main__":
+    main()
