@@ -411,7 +411,7 @@ def test_a_follower_loads_the_dump_of_a_slot_migration_that_it_has_not_noticed(o
     source = native_source_that_migrates_slots()
     for server in source:
         server.call("ACL", "SETUSER", "default", "-cluster|getslotmigrations")
-    standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)}).start()
+    standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source), "repl-diskless-load": "on-empty-db"}).start()
     wait_until(lambda: any(follows(server, source[1]) for server in standby), "the target has a follower")
     for server in source:
         server.call("ACL", "SETUSER", "default", "+@all")
@@ -421,6 +421,7 @@ def test_a_follower_loads_the_dump_of_a_slot_migration_that_it_has_not_noticed(o
     wait_until_in_step(standby)
     wait_until(lambda: command_takeover(standby[0]) == "OK", "the takeover")
     wait_until(lambda: sum(server.call("DBSIZE") for server in standby) == KEYS, "the standby has each key once")
+    equal({server.call("CONFIG", "GET", "repl-diskless-load")[1] for server in standby}, {"on-empty-db"}, "the setting afterwards")
 
 
 @pytest.mark.versions("9", reason="earlier releases have no MIGRATESLOTS")

@@ -116,6 +116,21 @@ def test_a_server_without_swim_follow_keeps_up_the_fence():
     wait_until_fenced(source.start())
 
 
+def test_the_end_of_a_fence_outlasts_a_restart():
+    source = source_cluster(1)
+    (primary,) = standby = standby_of(source, 1)
+    shut_down(source[0])
+    promote_by_force(standby)
+    primary.call("SWIM.FOLLOW", "END")
+    primary.runs_longer_than(int(primary.fields("INFO", "server")["uptime_in_seconds"]) + 1, "its log has the end")
+    shut_down(primary)
+    del primary.config["swim.follow"]
+    primary.start()
+    source.start().wait_ok()
+    primary.runs_longer_than(3, "it could have fenced the source")
+    equal(source[0].cluster_info()["cluster_slots_assigned"], "16384", "the slots of the source")
+
+
 def test_a_fence_that_cannot_log_in_is_reported():
     source = source_cluster(1)
     source[0].call("ACL", "SETUSER", "copy", "on", ">word", "+@all", "~*", "&*")

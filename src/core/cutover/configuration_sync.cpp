@@ -95,9 +95,9 @@ std::vector<std::string> configuration_remarks(const Machine& m) {
         listed(s.unsaved_users));
   if (is_follower(m) && m.engine.report.replicas < m.settings.replicas_needed)
     remarks.push_back(
-        "after a takeover its shard refuses writes until it has " +
-        std::to_string(m.settings.replicas_needed) +
-        " of the replicas that swim.min-sync-replicas or min-replicas-to-write asks for, and it has " +
+        "after a takeover its shard refuses writes until it has enough replicas: "
+        "swim.min-sync-replicas or min-replicas-to-write asks for " +
+        std::to_string(m.settings.replicas_needed) + ", and it has " +
         std::to_string(m.engine.report.replicas));
   return remarks;
 }

@@ -29,9 +29,8 @@ std::string shortfall_text(const Successors& successors, const Reports& reports)
   if (successors.shards.empty() && std::ranges::any_of(reports, has_unplaced_keys))
     return text +
            "Some servers have keys that they have not copied from this source. To serve those, make sure "
-           "that the source stays "
-           "down, run SWIM.FOLLOW END at every server, and give each shard its former slots with CLUSTER "
-           "ADDSLOTSRANGE";
+           "that the source stays down, run SWIM.FOLLOW END at every server, and give each shard its "
+           "former slots with CLUSTER ADDSLOTSRANGE";
   return text + "Start their follower and repeat this command, or go on without their data: " +
          (successors.shards.empty() ? "remove swim.follow, restart the servers and create a new cluster"
                                     : "assign them with CLUSTER ADDSLOTSRANGE");

@@ -57,8 +57,6 @@ bool was_demoted(const Machine& m);
 contract::Batch inherited_records(const Machine& m, const SlotSet& slots);
 
 // ---- for clients and operators ----
-std::vector<std::string> fence_warnings(
-    const Machine& m);                               // about servers of the source that refuse the fence
 const source::Topology* topology(const Machine& m);  // It is null until a server of the source has answered.
 const source::Shard* followed_shard(const Machine& m);  // the one whose data this server has, or null
 std::shared_ptr<const OutsideRoutes> routes(
@@ -69,6 +67,9 @@ bool is_starting(
 std::uint64_t generation(const Machine& m);   // as in SourceRecord
 std::string followed_text(const Machine& m);  // for CLUSTER INFO; it is empty if this server follows nothing
 std::optional<Duration> lag(const Machine& m, Instant now);  // of a follower, if it is known
+
+// One for each server of the source that does not let the fence log in.
+std::vector<std::string> fence_warnings(const Machine& m);
 
 struct Standby {
   bool source_answers = false;

@@ -33,7 +33,7 @@ std::string_view refusal_in(const ServerResponse& response) {
   for (const auto& reply : response.replies) {
     if (is_refusal(reply_error(reply))) return reply_error(reply);
   }
-  return is_refusal(response.error) ? response.error : std::string_view{};
+  return is_refusal(response.error) ? std::string_view(response.error) : "";
 }
 
 }  // namespace

@@ -81,7 +81,13 @@ void step_fence(Machine& m) {
         m, s.fence_probe, {.to = *server, .commands = Fence::probe(), .lane = ServerRequest::Lane::probe},
         [server](Machine& machine, const ServerResponse& response) { on_probe(machine, *server, response); });
   }
-  if (!next_may_go(m, s.record_write)) return;
+  end_fence(m);
+}
+
+void end_fence(Machine& m) {
+  auto& s = *m.cutover;
+  const auto* record = cutover_record(m);
+  if (record == nullptr || !record->is_complete || !m.primary_here || !next_may_go(m, s.record_write)) return;
   s.record_write = write_log(
       m, {record_write(m, CutoverRecord::key, std::nullopt),
           record_write(m, SourceRecord::key,

@@ -28,8 +28,8 @@ bool has_to_form_anew(const Machine& m) {
 bool has_nothing_to_follow(const Machine& m) {
   const auto& s = *m.cutover;
   return s.is_complete && m.settings.slots && s.monitor.has_lost_source() && topology(m) == nullptr &&
-         m.leased() && m.only_member() && source_record(m) == nullptr && m.engine.known &&
-         !m.engine.report.loading && m.engine.report.keys == 0 && every_slot_has_owner(m);
+         m.only_member() && source_record(m) == nullptr && m.engine.known && !m.engine.report.loading &&
+         m.engine.report.keys == 0 && every_slot_has_owner(m);
 }
 
 void begin_again_if_demoted(Machine& m) {
@@ -46,9 +46,9 @@ void begin_again_if_demoted(Machine& m) {
 void update_progress(Machine& m) {
   auto& s = *m.cutover;
   const auto before = std::pair(s.shard_has_had_slots, s.is_complete);
+  // Without a lease the log may be old.
   s.shard_has_had_slots =
-      s.shard_has_had_slots || (m.leased() && shard_may_serve(m));  // Otherwise the log may be old.
-  s.shard_has_had_slots = s.shard_has_had_slots || has_nothing_to_follow(m);
+      s.shard_has_had_slots || (m.leased() && (shard_may_serve(m) || has_nothing_to_follow(m)));
   if (!s.is_complete && has_to_form_anew(m)) {
     m.note(NoteLevel::notice,
            "all servers of swim.follow run this module and have no keys: forming a new set");
@@ -126,9 +126,10 @@ void step(Machine& m) {
   auto& s = *m.cutover;
   if (m.view.members().empty()) return;
   publish_record_copy(m);
-  if (source_servers(m)
-          .empty()) {  // A server that has joined a promoted cluster needs no swim.follow to keep up its fence.
-    if (!s.was_ended) step_fence(m);
+  if (s.was_ended) end_fence(m);
+  if (source_servers(m).empty()) {
+    // The fence of a forced cutover is also kept up by a server that has joined later, without swim.follow.
+    if (!s.was_ended && source_record(m) != nullptr && !source_record(m)->unfenced.empty()) step_fence(m);
     return;
   }
   begin_again_if_demoted(m);

@@ -13,6 +13,10 @@ std::string copy_key(const Machine& m) { return "node:" + m.view.self().hex() + 
 
 const std::string* saved_copy(const Machine& m) { return m.view.global().value(copy_key(m)); }
 
+SourceRecord saved_record(const Machine& m) {
+  return saved_copy(m) == nullptr ? SourceRecord{} : parse_source_record(*saved_copy(m));
+}
+
 // Every member gets this text, so long lists are cut. The fence finds further servers by itself.
 std::optional<std::string> copy_of_records(const Machine& m) {
   constexpr std::size_t most_servers = 16, longest_slot_list = 1'000;
@@ -45,19 +49,19 @@ void publish_record_copy(Machine& m) {
 }
 
 std::optional<FollowedShard> published_source(const Machine& m) {
-  const auto record = saved_copy(m) == nullptr ? SourceRecord{} : parse_source_record(*saved_copy(m));
+  const auto record = saved_record(m);
   return record.has_served ? std::nullopt : record.followed;
 }
 
 bool was_demoted(const Machine& m) {
-  const auto record = saved_copy(m) == nullptr ? SourceRecord{} : parse_source_record(*saved_copy(m));
+  const auto record = saved_record(m);
   return !record.servers.empty() && !record.has_served && !m.log.slots().owns_any();
 }
 
 contract::Batch inherited_records(const Machine& m, const SlotSet& slots) {
   const auto* copy = saved_copy(m);
   if (copy == nullptr) return {};
-  contract::Batch batch{record_write(m, SourceRecord::key, record_text(parse_source_record(*copy)))};
+  contract::Batch batch{record_write(m, SourceRecord::key, record_text(saved_record(m)))};
   if (const auto old_primary = parse_address(field_of(*copy, "fence")); old_primary && slots.any())
     batch.push_back(
         record_write(m, CutoverRecord::key, record_text(CutoverRecord{{*old_primary, slots}, true})));

@@ -232,8 +232,8 @@ ShardCutover::Next ShardCutover::advance(const Blocking& phase, const Input& in,
   if (!response) return std::nullopt;
   if (const auto error = response->replies.empty() ? "" : reply_error(response->replies.front());
       !error.empty()) {
-    if (order_.forced_slots)
-      return claim_without_source();  // A primary without a majority cannot delete its slots.
+    // A primary without a majority cannot delete its slots.
+    if (order_.forced_slots) return claim_without_source();
     return fail(std::string(error), Inspecting{in.now + inspection_interval, phase.pause});
   }
   const auto position =

@@ -143,6 +143,7 @@ void on_request(Machine& m, const NodeId& from, const Request& request);
 
 // ---- fencing.cpp ----
 void step_fence(Machine& m);
+void end_fence(Machine& m);  // for the whole shard, if this is its primary
 std::vector<ServerAddress> servers_of_source(const Machine& m);
 
 // ---- follow_command.cpp ----

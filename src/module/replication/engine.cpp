@@ -110,12 +110,14 @@ void Engine::follow(const core::Follow& target) {
   emptied_ = emptied_ || (replica_ && !attached_ && keys() == 0);
   attached_ = true;
   if (refusal_ == "MISCONF") tolerate_disk_errors(true);
+  load_syncs_from_disk(target.primary.is_nil());
   if (std::exchange(emptied_, false)) replicate("NO", "ONE");
   if (replicate(target.host, std::to_string(target.port))) replica_ = true;
 }
 
 void Engine::promote() {
   attached_ = emptied_ = false;
+  load_syncs_from_disk(false);
   if (replicate("NO", "ONE")) replica_ = false;
 }
 
@@ -410,6 +412,18 @@ core::EngineReport Engine::report(Instant now) {
   report.refusal = refusal_;
   replicas_ = info.replicas;
   return report;
+}
+
+// The dump of another cluster has to be examined before it is loaded, which is possible only on disk.
+void Engine::load_syncs_from_disk(bool wanted) {
+  constexpr const char* name = "repl-diskless-load";
+  const std::string value = wanted ? "disabled" : std::exchange(users_diskless_load_, {});
+  const std::string before = value.empty() ? value : BriefSetting(api_, ctx_, name).value();
+  if (before == value) return;
+  if (wanted) users_diskless_load_ = before;
+  const Reply set(api_, api_.Call(ctx_, "CONFIG", "ccc", "SET", name, value.c_str()));
+  log_.notice(std::string(name) + " is " + value +
+              (wanted ? " while this server follows another cluster" : " again"));
 }
 
 // By default a replica that cannot save ends itself at the next write of its primary. But it is still a useful copy, and a

@@ -101,6 +101,7 @@ class Engine {
   std::string find_own_end() const;
   void note_name(const ReplicationInfo& info);
   void tolerate_disk_errors(bool wanted);
+  void load_syncs_from_disk(bool wanted);
 
   const Api& api_;
   Ctx* ctx_;
@@ -121,8 +122,9 @@ class Engine {
   std::string refusal_;
   bool refusal_of_replica_ = false, tolerates_disk_errors_ = false;
   Instant next_refusal_{};
-  std::string own_end_;             // of the link to the primary
-  std::vector<std::string> names_;  // as a primary, since it is one: of its history, the present one last
+  std::string users_diskless_load_;  // It is empty unless the module has changed that setting.
+  std::string own_end_;              // of the link to the primary
+  std::vector<std::string> names_;   // as a primary, since it is one: of its history, the present one last
   Histories histories_;
   std::optional<UncountedData> uncounted_;  // of a primary without a backlog
   DumpLabel dump_label_;
