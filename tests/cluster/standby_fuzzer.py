@@ -149,6 +149,11 @@ class Run:
         if named := re.search(r":(\d+) \(\w+\) has a newer copy", reply):
             newer = self.standby.by_port(int(named[1]))
             self.note(f"CLUSTER FAILOVER TAKEOVER ({newer}): {attempt(newer, 'CLUSTER', 'FAILOVER', 'TAKEOVER')}")
+        # Its follower may have been on the way to another shard. A write that any server had still counts as lost.
+        if missing := re.search(r"a copy of slots ([\d,-]+)\. Start their follower", reply):
+            bounds = [bound for part in missing[1].split(",") for bound in (part.split("-") * 2)[:2]]
+            for server in list(filter(is_primary, self.standby))[:1]:
+                self.note(f"ADDSLOTSRANGE ({server}): {attempt(server, 'CLUSTER', 'ADDSLOTSRANGE', *bounds)}")
         return reply.startswith("OK")
 
     def demote(self, server, other):

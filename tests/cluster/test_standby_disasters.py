@@ -163,13 +163,16 @@ def test_a_demoted_server_that_has_lost_its_majority_takes_no_slots():
     equal(writable_halves(first), [], "what the demoted cluster takes writes for")
 
 
-def test_a_source_primary_without_a_majority_does_not_block_a_forced_promotion():
+@pytest.mark.parametrize("is_linked", [True, False], ids=["linked", "unlinked"])
+def test_a_source_primary_without_a_majority_does_not_block_a_forced_promotion(is_linked):
     source = source_cluster(1, replicas=2)
     wait_until(lambda: survives_a_loss(source[0]), "the replicas vote", 60)
     standby = standby_of(source, 1)
     for server in source[1:]:
         server.stop()
     wait_until(lambda: not attempt(source[0], "SET", "key", 1), "the majority is lost")
+    if not is_linked:
+        source[0].call("CLIENT", "KILL", "TYPE", "REPLICA")
     says(standby[0], "will not learn of a takeover")
     promote_by_force(standby)
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")

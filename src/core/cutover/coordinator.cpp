@@ -26,14 +26,15 @@ std::string shortfall_text(const Successors& successors, const Reports& reports)
   const auto has_unplaced_keys = [](const auto& entry) {
     return entry.second.primary.empty() && !entry.second.follower && entry.second.key_count > 0;
   };
-  if (successors.shards.empty() && std::ranges::any_of(reports, has_unplaced_keys))
+  const bool serves_nothing = successors.without_copy.all();
+  if (serves_nothing && std::ranges::any_of(reports, has_unplaced_keys))
     return text +
            "Some servers have keys that they have not copied from this source. To serve those, make sure "
            "that the source stays down, run SWIM.FOLLOW END at every server, and give each shard its "
            "former slots with CLUSTER ADDSLOTSRANGE";
   return text + "Start their follower and repeat this command, or go on without their data: " +
-         (successors.shards.empty() ? "remove swim.follow, restart the servers and create a new cluster"
-                                    : "assign them with CLUSTER ADDSLOTSRANGE");
+         (serves_nothing ? "remove swim.follow, restart the servers and create a new cluster"
+                         : "assign them with CLUSTER ADDSLOTSRANGE");
 }
 
 }  // namespace

@@ -198,6 +198,8 @@ ShardCutover::Next ShardCutover::advance(const CatchingUp& phase, const Input& i
   out.has_paused = in.is_linked && copy_has(in.copy, phase.pause.last_write);
   if (out.has_paused) return Paused{phase.pause};
   if (!has_expired(phase.pause, in.now)) return wait_for_offset(in.now, out);
+  // A primary without a majority feeds no replica.
+  if (order_.forced_slots && !in.is_linked && !in.is_syncing) return claim_without_source();
   return fail("its follower here did not catch up in time", Releasing{});
 }
 

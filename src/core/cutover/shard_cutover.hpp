@@ -35,6 +35,7 @@ class ShardCutover {
     bool serves = false;              // This server is the primary of its shard.
     bool source_failed_over = false;  // Another primary of the source has the slots.
     bool cluster_has_slots = false;   // Other shards have completed the cutover.
+    bool is_syncing = false;          // This server is receiving a full sync.
   };
   enum class Write : std::uint8_t { nothing, record, record_and_slots, erase_record };
   // There is at most one request or write at a time. Its outcome has to be passed to on_response() or on_written().

@@ -230,7 +230,8 @@ ShardCutover::Input input_of(const Machine& m) {
           .log_has_slots = cutover_record(m) != nullptr && m.log.slots().owns_any(),
           .serves = m.primary_here,
           .source_failed_over = !machine.is_idle() && source_answers_for(m, slots, primary),
-          .cluster_has_slots = !machine.is_idle() && !unserved_slots(m).all()};
+          .cluster_has_slots = !machine.is_idle() && !unserved_slots(m).all(),
+          .is_syncing = engine.sync_in_progress};
 }
 
 void obey(Machine& m, const Request& request) {
