@@ -81,7 +81,7 @@ def test_a_misspelt_test_name_fails():
     ("--quick --asan --no-setup", "unit simulator house asan", None),
     ("--ci", "unit simulator house servers lint dependencies model seeds mutations asan tsan", "ci"),
     ("--release fuzz compat", "compat fuzz", "release"),
-    ("-L model -j4", "unit simulator house servers lint dependencies model seeds mutations", "ci"),
+    ("-L model -j4", "unit simulator house servers lint model seeds mutations", "ci"),
     ("-N house --tests-regex=format -E unit", "house", "ci"),
     ("--release servers -R set_9.0", "servers", "release"),
     ("--quick --fuzz", "unit simulator house fuzz", "release"),
