@@ -421,7 +421,7 @@ def test_a_follower_loads_the_dump_of_a_slot_migration_that_it_has_not_noticed(o
     wait_until_in_step(standby)
     wait_until(lambda: command_takeover(standby[0]) == "OK", "the takeover")
     wait_until(lambda: sum(server.call("DBSIZE") for server in standby) == KEYS, "the standby has each key once")
-    equal({server.call("CONFIG", "GET", "repl-diskless-load")[1] for server in standby}, {"on-empty-db"}, "the setting afterwards")
+    equal({server.call("CONFIG", "GET", "repl-diskless-load")[1] for server in standby}, {"on-empty-db"}, "the restored setting")
 
 
 @pytest.mark.versions("9", reason="earlier releases have no MIGRATESLOTS")

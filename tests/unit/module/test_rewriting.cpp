@@ -46,7 +46,7 @@ TEST_CASE("settings are taken out of a configuration file by name", "[module]") 
 }
 
 ReplicationInfo replication_of(std::string_view info) {
-  return parse_replication([&](const std::string& name) { return core::info_value(info, name); });
+  return parse_replication([&](const std::string& name) { return vswim::core::info_value(info, name); });
 }
 
 TEST_CASE("INFO replication becomes what Core wants to know", "[module]") {
