@@ -1,5 +1,8 @@
 #!/usr/bin/python3
 """A standby keeps its copy, can be promoted, and keeps its fence up, also when several things go wrong together."""
+import time
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 
 from clusters import survives_a_loss
@@ -218,6 +221,22 @@ def test_a_second_standby_knows_that_it_has_fallen_behind():
     equal(command_takeover(first[0]), "OK", "the takeover")
     wait_until(lambda: int(second[0].cluster_info()["swim_follow_lag_ms"]) > 3000, "its lag grows")
     promote_by_force(second)
+
+
+def test_a_forced_promotion_waits_for_a_follower_that_is_starting():
+    source = filled_native_source(2)
+    first, second = standby = standby_of(source, 2, ON_DISK)
+    source.kill()
+    shut_down(second)
+    began = time.monotonic()
+    with ThreadPoolExecutor() as pool:
+        takeover = pool.submit(lambda: (command_takeover(first, "FORCE"), time.monotonic() - began))
+        time.sleep(0.4)  # The first poll of the members has ended by then.
+        second.start()
+    reply, duration_s = takeover.result()
+    check(reply.startswith("OK") or duration_s >= 3, f"it has given up after {duration_s:.1f} s: {reply}")
+    wait_until(lambda: command_takeover(first, "FORCE").startswith("OK"), "the takeover", 60)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
 
 
 def test_a_writable_follower_refuses_to_flush_its_copy():

@@ -7,6 +7,8 @@ namespace vswim::core::cutover {
 namespace {
 
 constexpr Duration poll_timeout = milliseconds(300), poll_interval = milliseconds(50);
+// A server that has restarted has to be seen alive and regain its lease before it can offer its copy.
+constexpr Duration search_timeout = seconds(3);
 constexpr Duration resend_interval =
     milliseconds(5);  // Clients are waiting, and a request may have been lost.
 
@@ -40,7 +42,7 @@ std::string shortfall_text(const Successors& successors, const Reports& reports)
 }  // namespace
 
 Coordinator::Coordinator(std::uint64_t id, bool force, Instant now)
-    : id_(id), force_(force), phase_(Polling{now + poll_timeout}) {}
+    : id_(id), force_(force), search_deadline_(now + search_timeout), phase_(Polling{now + poll_timeout}) {}
 
 Coordinator::Output Coordinator::step(const Input& input) {
   Output out;
@@ -90,10 +92,19 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
                  in.now + timeout_of(goal),
                  choose_successors(phase.reports, in.source_shards, in.unserved, in.has_address),
                  {}};
-  if (next.successors.without_copy.any()) next.shortfall = shortfall_text(next.successors, phase.reports);
+  if (next.successors.without_copy.any()) {
+    if (force_ && in.now < search_deadline_) return Waiting{in.now + poll_timeout};
+    next.shortfall = shortfall_text(next.successors, phase.reports);
+  }
   if (next.successors.shards.empty()) return Outcome{"ERR nothing has changed: " + next.shortfall, {}};
   for (const auto& [node, shard] : next.successors.shards) next.reports[node] = phase.reports.at(node);
   return next;
+}
+
+std::optional<Coordinator::Phase> Coordinator::advance(const Waiting& phase, const Input& in, Output& out) {
+  if (in.now >= phase.until) return Polling{in.now + poll_timeout};
+  out.deadline = phase.until;
+  return std::nullopt;
 }
 
 std::optional<Coordinator::Phase> Coordinator::advance(const Advancing& phase, const Input& in, Output& out) {

@@ -56,6 +56,10 @@ class Coordinator {
     Instant deadline;
     Reports reports{};
   };
+  // Some slots seem to have no copy, but the server that has it may be starting. The members are polled again afterwards.
+  struct Waiting {
+    Instant until;
+  };
   struct Advancing {
     Stage goal;
     Instant deadline;
@@ -63,9 +67,10 @@ class Coordinator {
     Reports reports;          // of the successors
     std::string shortfall{};  // why a forced cutover leaves some slots unserved
   };
-  using Phase = std::variant<Polling, Advancing, Outcome>;
+  using Phase = std::variant<Polling, Waiting, Advancing, Outcome>;
 
   std::optional<Phase> advance(const Polling& phase, const Input& in, Output& out);
+  static std::optional<Phase> advance(const Waiting& phase, const Input& in, Output& out);
   std::optional<Phase> advance(const Advancing& phase, const Input& in, Output& out);
   static std::optional<Phase> advance(const Outcome&, const Input&, Output&) { return std::nullopt; }
   Outcome abort(const Advancing& phase, std::string error, Output& out) const;
@@ -74,6 +79,7 @@ class Coordinator {
 
   std::uint64_t id_;
   bool force_;
+  Instant search_deadline_;  // After this, slots of which no member reports a copy are given up.
   Phase phase_;
   Instant next_send_ = Instant::long_ago();
 };

@@ -137,6 +137,33 @@ TEST_CASE("the coordinator lets no shard go on before all have reached a stage, 
   CHECK(coordinator.outcome()->error == "ERR nothing has changed: no");
 }
 
+TEST_CASE("a forced cutover waits for a server that is starting before it gives up its slots") {
+  Coordinator coordinator(1, true, Instant{});
+  Coordinator::Input input{Instant{}, {node('1')}, slots("0-9"), {}, {}};
+  const Reports reports{{node('1'), follower("a:1", 5, "0-4", "1")},
+                        {node('2'), follower("b:1", 5, "5-9", "6")}};
+  SlotSet assigned;
+  const auto run_for = [&](Duration period) {
+    for (const Instant end = input.now + period; input.now < end; input.now = input.now + milliseconds(10)) {
+      for (const auto& [member, request] : coordinator.step(input).requests) {
+        if (request.assignment) assigned |= request.assignment->slots;
+        coordinator.on_report(member, reports.at(member));
+      }
+    }
+  };
+  run_for(seconds(2));
+  CHECK(assigned.none());
+  SECTION("the server appears") {
+    input.members.push_back(node('2'));
+    run_for(milliseconds(500));
+    CHECK(assigned == slots("0-9"));
+  }
+  SECTION("it stays away") {
+    run_for(seconds(2));
+    CHECK(assigned == slots("0-4"));
+  }
+}
+
 TEST_CASE("a spare server goes to a shard that nobody follows, but never the only copy") {
   source::Topology topology;
   for (const char* id : {"a", "b", "c"}) {
