@@ -239,6 +239,28 @@ def test_a_forced_promotion_waits_for_a_follower_that_is_starting():
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
 
 
+def test_a_forced_promotion_succeeds_if_only_a_former_primary_of_the_source_survives():
+    """The shard is empty, so its keys do not tell the follower which primary has replaced the one that it knows."""
+    former, other, successor, other_replica = source = source_cluster(2, 1)
+    former.call("FLUSHALL")
+    standby = standby_of(source, 2)
+    follower = next(server for server in standby if follows(server, former))
+    client = follower.connect(timeout_s=30)
+    client.ask("PING")
+    follower.stop()
+    wait_until(lambda: attempt(successor, "CLUSTER", "FAILOVER"), "the failover begins")
+    wait_until(lambda: follows(former, successor), "the roles are exchanged")
+    for server in (successor, other_replica, other):
+        server.lose()
+    former.call("DEBUG", "CHANGE-REPL-ID")  # A full sync has that effect, too.
+    with ThreadPoolExecutor() as pool:
+        pool.submit(client.ask, "SWIM.FOLLOW", "TAKEOVER", "FORCE")
+        time.sleep(0.1)  # The command arrives before the follower hears of the failover.
+        follower.cont()
+    wait_until(lambda: command_takeover(follower, "FORCE").startswith("OK"), "the takeover", 20)
+    wait_until(lambda: len(writable_halves(standby)) == 2, "all slots are served")
+
+
 def test_a_writable_follower_refuses_to_flush_its_copy():
     (follower,) = standby_of(source_cluster(1), 1, {"replica-read-only": "no"})
     client = follower.connect()

@@ -177,7 +177,10 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
   const std::string error(response->error.empty() ? error_of_pause(response->replies) : response->error);
   if (!error.empty()) return order_.forced_slots ? claim_without_source() : fail(error, Releasing{});
   const auto state = source::parse_server_state(response->replies[2], response->replies[1]);
-  if (!state || !state->position) return fail("it is no primary any more", Releasing{});
+  if (!state || !state->position) {
+    if (order_.forced_slots && !in.source_failed_over) return claim_without_source();
+    return fail("it is no primary any more", Releasing{});
+  }
   const auto& slots = record_.source.slots;
   const bool were_deleted = state->slots.none() && (state->slots_of_others & slots).none();
   if (were_deleted && !in.cluster_has_slots && !order_.forced_slots)
