@@ -181,6 +181,15 @@ def test_a_source_primary_without_a_majority_does_not_block_a_forced_promotion(i
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
 
 
+def test_a_migration_that_never_ends_does_not_block_a_forced_promotion():
+    survivor, target = source = source_cluster(2)
+    standby = standby_of(source, 2)
+    survivor.call("CLUSTER", "SETSLOT", 0, "MIGRATING", target.id())
+    target.lose()
+    promote_by_force(standby)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+
+
 def test_a_standby_that_serves_no_stale_data_can_be_promoted():
     source = source_cluster(1)
     standby = standby_of(source, 1, {"replica-serve-stale-data": "no"})

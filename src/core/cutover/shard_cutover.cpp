@@ -129,6 +129,11 @@ ShardCutover::Phase ShardCutover::fail(const std::string& reason, Phase next) {
   return next;
 }
 
+// The source primary cannot hand its slots over, and may never be able to. A forced cutover goes on without it.
+ShardCutover::Phase ShardCutover::fail_unless_forced(const std::string& reason, Phase next) {
+  return order_.forced_slots ? claim_without_source() : fail(reason, std::move(next));
+}
+
 // ---- the part that can be undone ----
 
 ShardCutover::Next ShardCutover::advance(const Idle&, const Input& in, Output&) {
@@ -175,11 +180,11 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
                              out);
   if (!response) return std::nullopt;
   const std::string error(response->error.empty() ? error_of_pause(response->replies) : response->error);
-  if (!error.empty()) return order_.forced_slots ? claim_without_source() : fail(error, Releasing{});
+  if (!error.empty()) return fail_unless_forced(error, Releasing{});
   const auto state = source::parse_server_state(response->replies[2], response->replies[1]);
   if (!state || !state->position) {
-    if (order_.forced_slots && !in.source_failed_over) return claim_without_source();
-    return fail("it is no primary any more", Releasing{});
+    const std::string reason = "it is no primary any more";
+    return in.source_failed_over ? fail(reason, Releasing{}) : fail_unless_forced(reason, Releasing{});
   }
   const auto& slots = record_.source.slots;
   const bool were_deleted = state->slots.none() && (state->slots_of_others & slots).none();
@@ -188,9 +193,14 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
   source_was_taken_ = were_deleted && order_.forced_slots;
   // A migration of a source with the module goes on during the pause.
   const bool is_migrating = state->has_open_slots || source::lists_open_migration(response->replies.back());
-  if (!state->is_standalone && !were_deleted && (is_migrating || state->slots != slots))
-    return fail("its slots are being moved", Releasing{});
-  return CatchingUp{{phase.since, {state->is_standalone, state->runs_module}, *state->position}};
+  if (state->is_standalone || were_deleted || (!is_migrating && state->slots == slots))
+    return CatchingUp{{phase.since, {state->is_standalone, state->runs_module}, *state->position}};
+  if (order_.forced_slots && state->slots != slots && state->slots.any()) {
+    // The copy has the slots that the primary has now, whatever the other servers of the source say.
+    record_.source.slots = state->slots;
+    return Preparing{};
+  }
+  return fail_unless_forced("its slots are being moved", Releasing{});
 }
 
 bool ShardCutover::has_expired(const Pause& pause, Instant now) const {
@@ -201,9 +211,9 @@ ShardCutover::Next ShardCutover::advance(const CatchingUp& phase, const Input& i
   out.has_paused = in.is_linked && copy_has(in.copy, phase.pause.last_write);
   if (out.has_paused) return Paused{phase.pause};
   if (!has_expired(phase.pause, in.now)) return wait_for_offset(in.now, out);
-  // A primary without a majority feeds no replica.
-  if (order_.forced_slots && !in.is_linked && !in.is_syncing) return claim_without_source();
-  return fail("its follower here did not catch up in time", Releasing{});
+  const std::string reason = "its follower here did not catch up in time";
+  const bool is_fed = in.is_linked || in.is_syncing;  // A primary without a majority feeds no replica.
+  return is_fed ? fail(reason, Releasing{}) : fail_unless_forced(reason, Releasing{});
 }
 
 ShardCutover::Next ShardCutover::advance(const Paused& phase, const Input& in, Output& out) const {
@@ -238,8 +248,7 @@ ShardCutover::Next ShardCutover::advance(const Blocking& phase, const Input& in,
   if (const auto error = response->replies.empty() ? "" : reply_error(response->replies.front());
       !error.empty()) {
     // A primary without a majority cannot delete its slots.
-    if (order_.forced_slots) return claim_without_source();
-    return fail(std::string(error), Inspecting{in.now + inspection_interval, phase.pause});
+    return fail_unless_forced(std::string(error), Inspecting{in.now + inspection_interval, phase.pause});
   }
   const auto position =
       response->is_complete(2) ? source::primary_position(reply_text(response->replies[1])) : std::nullopt;
@@ -335,8 +344,8 @@ ShardCutover::Phase ShardCutover::after_silence(const Inspecting& phase, const S
   if (is_dead && was_paused && copy_has(in.copy, pause->last_write) &&
       (!pause->source.runs_module || !VSWIM_UNIT_RULE(cutover_source_failover)))
     return claim(std::nullopt, Copy::complete);
-  if (order_.forced_slots || (in.log_has_slots && response.refused)) return claim_without_source();
-  return fail(
+  if (in.log_has_slots && response.refused) return claim_without_source();
+  return fail_unless_forced(
       "it does not answer, and may still have its slots: start it again, or SWIM.FOLLOW TAKEOVER FORCE goes "
       "on without it",
       Inspecting{in.now + inspection_interval, pause});

@@ -162,6 +162,7 @@ class ShardCutover {
   void begin(const FollowedShard& source);
   Phase finish();
   Phase fail(const std::string& reason, Phase next);
+  Phase fail_unless_forced(const std::string& reason, Phase next);
   Phase claim(const std::optional<WriteBlock>& block, Copy copy);
   Phase claim_without_source();
   bool has_expired(const Pause& pause, Instant now) const;

@@ -156,6 +156,25 @@ TEST_CASE("what cannot go on is taken back") {
   CHECK(f.owned.none());
 }
 
+TEST_CASE("a forced takeover does not wait for a migration, which may never end") {
+  Follower f;
+  SECTION("an atomic one") { f.primary.migrates = true; }
+  SECTION("one that moves key by key") { f.primary.open = true; }
+  f.go(Stage::complete, true);
+  CHECK(f.owned == slots(0, 99));
+  CHECK(f.cutover.may_lack_writes());
+}
+
+TEST_CASE("a forced takeover takes the slots that the source primary has now") {
+  Follower f;
+  f.primary.has = slots(0, 49);
+  f.primary.beside = line(id_b, 2, "master", " 50-99");
+  f.go(Stage::complete, true);
+  CHECK(f.owned == slots(0, 49));
+  CHECK(f.nobody_or_one());
+  CHECK_FALSE(f.cutover.may_lack_writes());
+}
+
 TEST_CASE("whoever finds a takeover in the log ends it on one side") {
   Follower f;
   f.go(Stage::paused);
