@@ -1,6 +1,8 @@
 // Exhaustive visits of variants: std::visit(Overloaded{...}, value).
 #pragma once
 
+#include <variant>
+
 namespace vswim {
 
 template <class... Cases>
@@ -9,5 +11,11 @@ struct Overloaded : Cases... {
 };
 template <class... Cases>
 Overloaded(Cases...) -> Overloaded<Cases...>;
+
+// Whether the variant holds one of these alternatives.
+template <class... Wanted, class... All>
+bool holds(const std::variant<All...>& value) {
+  return (std::holds_alternative<Wanted>(value) || ...);
+}
 
 }  // namespace vswim

@@ -16,8 +16,8 @@
 #include "contract/types.hpp"
 #include "core/engine.hpp"
 #include "core/protocol/reply.hpp"
+#include "core/registers/named_keys.hpp"
 #include "core/routing/routing_table.hpp"
-#include "core/slots/moving_keys.hpp"
 #include "core/source/requests.hpp"
 
 namespace vswim::core {
@@ -43,7 +43,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool is_announced = true;               // replica-announced
   std::uint64_t replicas_needed = 0;      // With fewer, the primary refuses writes.
   std::uint64_t confirming_replicas = 0;  // So many of those must be able to take over.
-  bool serve_without_majority = false;    // failover/proc_substitute.cpp
+  bool serve_without_majority = false;    // failover/substitution.hpp
   std::int64_t replica_validity_factor = 10;
   bool allow_replica_migration = true;      // this node may go to another shard by itself
   std::int64_t migration_barrier = 1;       // good replicas that a primary keeps when one leaves it by itself
@@ -64,15 +64,16 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   std::vector<ServerAddress> follow;  // servers of another cluster, whose place this one is to take
   std::string cluster_name;           // Followers with another one belong to another standby.
   bool advises_witnesses = true;      // tells the provider who had better not be one
-  bool slots = true;                  // false: clients know nothing of them (set/set.hpp)
+  bool slots = true;                  // false: clients know nothing of them (policy/policy.hpp)
   bool arbiter = false;               // it never takes data
   bool takes_wishes = false;          // for a planned failover, from other nodes
   std::size_t seeds = 0;  // so many servers are named; `unknown_seeds` until their names have been looked up
   bool is_no_seed = false;  // There are seeds, and this server is not known to be among them.
   static constexpr std::size_t unknown_seeds = SIZE_MAX;
-  std::uint16_t sentinel_port = 0, announce_sentinel_port = 0;  // only told to the others
-  std::vector<std::string> warnings;                            // about the configuration, for SWIM.STATUS
-  std::string migration_obstacle;  // If it is not empty, it says why no migration may begin here.
+  DataPolicy policy() const { return slots ? cluster_policy : set_policy; }  // unless CLUSTER ENABLE was run
+  std::uint16_t sentinel_port = 0, announce_sentinel_port = 0;               // only told to the others
+  std::vector<std::string> warnings;  // about the configuration, for SWIM.STATUS
+  std::string migration_obstacle;     // If it is not empty, it says why no migration may begin here.
   std::string server_version;
   Duration wall_offset{};  // wall time minus the machines' time; only printed (CLUSTER NODES)
 };
@@ -135,7 +136,7 @@ class Core {
   std::string awaited_replicas() const;  // whose word is missing, by address
   // What CLUSTER INFO shows of those who wait for that.
   void show_confirmations(const ConfirmationFigures* figures);
-  // MIGRATE of these keys, of a slot in RoutingTable::named_keys (slots/moving_keys.hpp). Answered OK when it may run;
+  // MIGRATE of these keys, of a slot in RoutingTable::named_keys (slots/leaving_keys.hpp). Answered OK when it may run;
   // that is asked once more right before, and told after, whether all of them went.
   void look_up_keys(std::function<bool(std::string_view)> has_key);
   void move_keys(Instant now, CommandTicket ticket, MovingKeys keys, Duration patience);

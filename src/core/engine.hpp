@@ -26,6 +26,7 @@ struct Follow {  // REPLICAOF that node; ip and client port (tls_port when the s
   NodeId primary;
   std::string host;
   std::uint16_t port = 0;
+  friend bool operator==(const Follow&, const Follow&) = default;
 };
 struct Promote {};  // REPLICAOF NO ONE: writable as far as the engine is concerned
 struct Detach {     // not serving and following nobody: clients' writes are refused, blocked clients cut off
@@ -49,7 +50,7 @@ struct ListKeys {
   std::int64_t count = 0;  // below 0: FLUSHSLOT, all of them go and the answer is OK
 };                         // answers GETKEYSINSLOT itself
 
-// Slots on their way to another shard (proc_slot_export.cpp, proc_slot_import.cpp). A transfer is one attempt
+// Slots on their way to another shard (exports.hpp, imports.hpp). A transfer is one attempt
 // on one side; answers that name another one are ignored.
 using TransferId = std::uint64_t;
 struct MovedKey {  // a key as it is now
@@ -126,6 +127,7 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   // The code of the error that clients get for writes ("OOM"), or for new connections. A replica tells what they would get after its promotion,
   // or NOSPACE if its next save would fail, or NOAUTH if its next login at a primary would.
   std::string refusal;
+  bool is_linked() const { return is_replica && link_up && !sync_in_progress; }
   friend bool operator==(const EngineReport&, const EngineReport&) = default;
 };
 

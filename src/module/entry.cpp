@@ -79,13 +79,13 @@ void on_command_result(Ctx*, ServerEvent, std::uint64_t, void* data) {
   if (loaded->host) host().command_ran(*static_cast<const CommandResult*>(data));  // not while it is made
 }
 void on_key(Ctx*, ServerEvent, std::uint64_t what, void* data) {
-  if (what == event::key_overwritten || host().routing().slotless) return;
+  if (what == event::key_overwritten || !host().routing().policy.counts_keys_by_slot) return;
   const String* name = loaded->api.GetKeyNameFromModuleKey(static_cast<const KeyInfo*>(data)->key);
   host().keyspace().removed(loaded->api.text(name));
 }
 int on_notification(Ctx* ctx, int type, const char*, String* key) {
   if ((type & (notify::new_key | notify::loaded)) != 0) {
-    if (!host().routing().slotless)
+    if (host().routing().policy.counts_keys_by_slot)
       host().keyspace().added(loaded->api.text(key), loaded->api.GetSelectedDb(ctx));
   } else {
     host().key_written(ctx, key, (type & notify::evicted) != 0);
@@ -94,7 +94,8 @@ int on_notification(Ctx* ctx, int type, const char*, String* key) {
 }
 void on_flush(Ctx*, ServerEvent, std::uint64_t what, void* data) {
   const auto* info = static_cast<const FlushInfo*>(data);
-  if (what == event::flush_start && (info->database <= 0 || host().routing().slotless)) host().emptied();
+  if (what == event::flush_start && (info->database <= 0 || host().routing().policy.has_all_databases))
+    host().emptied();
 }
 void on_swap(Ctx*, ServerEvent, std::uint64_t, void*) { host().swapped(); }
 void on_loading(Ctx* ctx, ServerEvent, std::uint64_t what, void*) {

@@ -46,7 +46,7 @@ std::unique_ptr<Host> Host::start(const Api& api, Ctx* ctx, OwnSettings& own, co
   }
   host->settings_.check_configuration();
   if (!host->start_node(error)) return nullptr;
-  if (host->routing().slotless) host->slots_changed();
+  if (host->routing().policy != host->policy_) host->slots_changed();
   host->graceful_.install(callbacks.signal);
   host->settings_.shorten_sync_delay();
   host->arm(runtime::instant_now());
@@ -199,7 +199,7 @@ void Host::after_beat() {
 void Host::shut_down_on_signal(Instant now, int signal) {
   const auto mode = settings_.server().text(signal == SIGINT ? "shutdown-on-sigint" : "shutdown-on-sigterm");
   const auto has = [&](const char* option) { return mode.find(option) != std::string_view::npos; };
-  if (has("safe") && !has("force") && !slotless_ && shutdown_is_unsafe(core_.routing())) {
+  if (has("safe") && !has("force") && policy_.presents_cluster && shutdown_is_unsafe(core_.routing())) {
     log_.warning("not shutting down: the option 'safe' is set, and this server is a primary with slots");
     return graceful_.stay();
   }
@@ -268,7 +268,7 @@ void Host::report_engine(Instant now) {
   report_wanted_ = false;
   core::EngineReport report = engine_.report(now);
   report.uses_other_databases =
-      keys_.has_foreign_database && !slotless_ && !other_databases(api_, ctx_).empty();
+      keys_.has_foreign_database && !policy_.has_all_databases && !other_databases(api_, ctx_).empty();
   if (report.is_replica && report.refusal.empty() && settings_.replication_login_fails())
     report.refusal = "NOAUTH";
   report.rejected_writes =
@@ -303,7 +303,7 @@ void Host::pump() {
     }
     actions_.push_back(std::move(action));
   }
-  if (slotless_ != core_.routing().slotless) slots_changed();
+  if (policy_ != core_.routing().policy) slots_changed();
   filter_.step_down.review(now);
   confirmations_.begin();
   listen_to_keys();
@@ -406,7 +406,7 @@ void Host::perform(core::EngineAction& action) {
                  },
                  [&](const core::Promote&) {
                    // What CLIENT PAUSE has put off was judged as a replica's, and would write unconfirmed.
-                   if (slotless_ && filter_.is_paused()) fence_.cut_off();
+                   if (!policy_.routes_by_slot && filter_.is_paused()) fence_.cut_off();
                    engine_.promote();
                    if (std::exchange(counted_behind_, false)) count_anew();
                  },

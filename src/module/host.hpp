@@ -207,8 +207,8 @@ class Host {
   Instant next_pulse_{}, next_beat_{}, next_busy_answers_{};
   core::EngineReport reported_;
   bool beat_ = false, ended_ = false;
-  int listens_to_ = 0;           // kinds of notifications
-  bool slotless_ = false;        // keys are not counted by slot
+  int listens_to_ = 0;                              // kinds of notifications
+  core::DataPolicy policy_ = core::cluster_policy;  // that the keys and clients have been adapted to
   bool counted_behind_ = false;  // as a replica, which may have got commands over several slots after that
 };
 

@@ -60,7 +60,7 @@ void Host::apply_to_commands() {
 }
 
 void Host::key_written(Ctx* ctx, String* key, bool evicted) {
-  if (!slotless_) keys_.changed(api_, ctx, key);
+  if (policy_.counts_keys_by_slot) keys_.changed(api_, ctx, key);
   if (situation_.native_replica || situation_.loading) return;
   fence_.write_seen(core_.routing(), evicted, filter_.inner.client());
   if (!confirmations_.watches()) return;
@@ -81,7 +81,7 @@ void Host::script_is_slow(Instant now) {
 }
 
 void Host::emptied() {
-  if (!slotless_) keys_.emptied();
+  if (policy_.counts_keys_by_slot) keys_.emptied();
   confirmations_.emptied();
   if (situation_.native_replica || situation_.loading) return;
   core_.on_emptied(runtime::instant_now());
@@ -117,7 +117,7 @@ void Host::loading_changed(std::uint64_t what) {
     const bool records = !settings_.server().yes("appendonly") && actions_.empty();
     return engine_.on_sync_loading(settings_.dump_path(), records ? core_.source_of_sync() : std::nullopt);
   }
-  if (what == event::loading_failed && !slotless_) keys_.counters.recount(api_, ctx_);
+  if (what == event::loading_failed && policy_.counts_keys_by_slot) keys_.counters.recount(api_, ctx_);
   if (!starting_load_) return;
   starting_load_ = false;
   if (keys_.has_foreign_database) {

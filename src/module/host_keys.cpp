@@ -12,11 +12,11 @@ namespace vswim::module {
 // modules, CLIENT PAUSE) or its reply may leave before the loop sleeps (io-threads).
 void Host::listen_to_keys() {
   int wanted = notify::expired | notify::evicted;
-  if (!slotless_) wanted |= notify::removals | notify::new_key | notify::loaded;
+  if (policy_.counts_keys_by_slot) wanted |= notify::removals | notify::new_key | notify::loaded;
   if (confirmations_.watches() || confirmations_.is_beside_others() || keys_.exports.active() ||
-      fence_.replies_leave_at_once() || (!slotless_ && filter_.is_paused()))
+      fence_.replies_leave_at_once() || (policy_.routes_by_slot && filter_.is_paused()))
     wanted |= notify::removals | notify::values;
-  situation_.deaf = slotless_ && notifications_select(api_);
+  situation_.deaf = policy_.has_all_databases && notifications_select(api_);
   if (situation_.deaf) wanted = notify::evicted;  // never inside of a command
   wanted &= ~listens_to_;
   listens_to_ |= wanted;
@@ -31,24 +31,24 @@ void Host::announce_script() {
 
 void Host::swapped() {
   confirmations_.emptied();
-  if (!slotless_) count_anew();  // the last writes of a set, on their way to a replica
+  if (policy_.counts_keys_by_slot) count_anew();  // the last writes of a set, on their way to a replica
 }
 
 void Host::count_anew() {
   keys_.index.drop();
   keys_.counters.guess(api_.DbSize(ctx_));
-  if (!slotless_) keys_.count_by_index();
+  if (policy_.counts_keys_by_slot) keys_.count_by_index();
   loop_.wake();
 }
 
 // A cluster would run, in another database or over several slots, what a set has let clients begin.
 void Host::slots_changed() {
-  slotless_ = core_.routing().slotless;
+  policy_ = core_.routing().policy;
   count_anew();
-  counted_behind_ = !slotless_ && situation_.native_replica;
-  if (slotless_ && notifications_select(api_) && (listens_to_ & notify::generic) != 0)
+  counted_behind_ = policy_.counts_keys_by_slot && situation_.native_replica;
+  if (policy_.has_all_databases && notifications_select(api_) && (listens_to_ & notify::generic) != 0)
     log_.warning("restart this server: in its release MOVE and COPY go wrong once it has been in a cluster");
-  if (slotless_) return log_.notice("clients see one data set without slots");
+  if (!policy_.presents_cluster) return log_.notice("clients see one data set without slots");
   log_.notice(
       "clients see a cluster: swim.slots no has no effect after CLUSTER ENABLE, or with several shards");
   fence_.close_all([&](const ClientState& client, const ListedClient& listed) {
@@ -59,7 +59,7 @@ void Host::slots_changed() {
 
 void Host::work_on_keys(Instant now) {
   keys_.index.step(ctx_, keys_.counts(), now);
-  if (!slotless_) keys_.count_by_index();
+  if (policy_.counts_keys_by_slot) keys_.count_by_index();
   listings_.review(now);
   scan_.review();
   // A replica does not learn that a slot has returned to its shard, so no order may outlive the primary role.

@@ -11,7 +11,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "core/core_messages.hpp"
+#include "core/messages/core_messages.hpp"
 #include "runtime/close_in_children.hpp"
 #include "runtime/node.hpp"
 #include "runtime/replace_file.hpp"

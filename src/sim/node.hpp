@@ -15,7 +15,7 @@
 
 #include "base/rng.hpp"
 #include "core/core.hpp"
-#include "core/failover/in_sync.hpp"
+#include "core/registers/in_sync_list.hpp"
 #include "provider/provider.hpp"
 #include "sim/clock.hpp"
 #include "sim/disk.hpp"

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/mutation.hpp"
-#include "core/failover/in_sync.hpp"
+#include "core/registers/in_sync_list.hpp"
 #include "core/registers/slots.hpp"
 #include "core/routing/fence_window.hpp"
 #include "sim/node.hpp"

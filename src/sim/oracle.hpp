@@ -15,7 +15,7 @@
 
 #include "contract/types.hpp"
 #include "core/engine.hpp"
-#include "core/failover/in_sync.hpp"
+#include "core/registers/in_sync_list.hpp"
 #include "core/routing/routing_table.hpp"
 #include "sim/checkers/answers.hpp"
 #include "sim/checkers/commits.hpp"

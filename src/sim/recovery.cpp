@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/hash.hpp"
-#include "core/failover/missed_writes.hpp"
 #include "core/registers/slots.hpp"
 #include "core/views/log_view.hpp"
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "base/rng.hpp"
-#include "core/core_messages.hpp"
+#include "core/messages/core_messages.hpp"
 #include "core/registers/metadata.hpp"
 #include "runtime/frame.hpp"
 #include "seal/stream_seal.hpp"

@@ -1,8 +1,8 @@
 // What other nodes' Cores say: registers of gossip and of the shard log, and messages from Core to Core.
 #include "core/registers/metadata.hpp"
 
-#include "core/core_messages.hpp"
-#include "core/migration/migration_messages.hpp"
+#include "core/messages/core_messages.hpp"
+#include "core/messages/migration_messages.hpp"
 #include "core/registers/slot_table.hpp"
 #include "fuzz/fuzz.hpp"
 

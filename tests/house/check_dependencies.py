@@ -12,13 +12,15 @@ import subprocess
 import sys
 
 SOURCES = pathlib.Path(__file__).resolve().parents[2] / "src"
-# Each folder may use those before it, and "" stands for the files that are in no folder. The folders of Core that are not listed
-# share one state (machine.hpp). They may use each other and the listed ones, but no listed folder may use them.
+# Each folder may use those before it, and "" stands for the files that are in no folder. Every folder has to be listed.
 ORDER = {
-    "core": ("protocol", "registers", "views", "routing", "source"),
+    "core": (
+        "protocol", "registers", "views", "routing", "source", "messages", "node", "services", "policy", "data", "failover",
+        "slots", "migration", "placement", "formation", "cutover", "role", "assembly", "status", "commands", "",
+    ),  # fmt: skip
     "module": ("server_api", "keyspace", "config", "replication", "filter", "clients", "commands", ""),
 }
-LARGEST_CYCLE = 8  # of files in the listed folders
+LARGEST_CYCLE = 8  # of files
 
 
 def symbols(path):
@@ -55,9 +57,11 @@ def violations(uses, order):
         return order.index(folder) if folder in order else len(order)
 
     for name, used in uses.items():
+        if level(name) == len(order):
+            yield f"the folder of {name} has no place in the order"
         yield from (f"{name} uses {other}, which is above it: {used[other]}" for other in used if level(other) > level(name))
     for cycle in cycles(uses):
-        if len(cycle) > LARGEST_CYCLE and any(level(name) < len(order) for name in cycle):
+        if len(cycle) > LARGEST_CYCLE:
             yield f"{len(cycle)} files form a cycle: {' '.join(sorted(cycle))}"
 
 

@@ -63,15 +63,6 @@ ASSIGNED_CONDITIONAL = r"(?m)^[ \t]*\([^;{}]*\?[^;{}]*:[^;{}]*\)\s*=\s*[\w:<>]*\
 LINES_MAX = 500
 SOURCE = (".hpp", ".cpp", ".h", ".c")
 
-# Core's procedures share one state, which names beside a part who writes it: `EndState end;  // graceful_end.cpp`.
-SHARED_STATE = "src/core/machine.hpp"
-OWNED = r"^  ([^/\n]+);  +// ((?:[\w/]+(?:\.cpp|/)(?:, )?)+)"
-PART = r"\bm\.(\w+)(?:\.\w+|\[[^]]*\])*"
-WRITE = (
-    rf"{PART}(?:\s*[-+|&]?=(?!=)|\+\+|\.(?:clear|emplace|erase|insert|(?:pop|push)_\w+|reset|set)\()"
-    rf"|(?:\+\+|\b(?:exchange|move|erase_if)\(|(?<!const )\bauto& [^=:;]+[=:] ){PART}"
-)
-
 # Folders that exist on one machine only, and hosts that packages are fetched from.
 MACHINE_PATH = r"(?<![\w.$}-])/(work|root)/"
 PACKAGE_HOST = (
@@ -166,22 +157,6 @@ def check_source(path, text):
             yield line, "virtual", "machines have variants, visited exhaustively, not virtual functions"
 
 
-def check_shared_state(root, names):
-    if not (root / SHARED_STATE).exists():
-        return
-    owners = {}
-    for m in re.finditer(OWNED, (root / SHARED_STATE).read_text(), re.M):
-        owners.update(dict.fromkeys(re.findall(r"\w+", m[1]), m[2].split(", ")))
-    for name in (name for name in names if name.startswith("src/core/")):
-        code = without_comments_and_strings((root / name).read_text())
-        for m in re.finditer(WRITE, code):
-            part = m[1] or m[2]
-            files = owners.get(part)
-            if files and not any("/" + file in name for file in files):
-                reason = f"{part} is written in {', '.join(files)} only: call a function of {SHARED_STATE}"
-                yield name, line_of(code, m.start()), "shared state", reason
-
-
 def check_text(path, text):
     for line, what in matches(MACHINE_PATH, text):
         yield line, "machine path", f"{what} exists on one machine only"
@@ -258,7 +233,6 @@ def check_repository(root):
             found += check_document(root, name, text, names)
         for line, rule, message in found:
             yield name, line, rule, message
-    yield from check_shared_state(root, names)
     yield from check_public_header(root)
 
 

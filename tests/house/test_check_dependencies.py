@@ -10,13 +10,15 @@ def ring(folder, size):
 
 def test_a_folder_may_use_only_those_before_it():
     assert not list(violations({"low/a.cpp": {}, "high/b.cpp": {"low/a.cpp": "f()"}}, ORDER))
-    for above in ("high/b.cpp", "unlisted/b.cpp", "b.cpp"):
-        found = list(violations({"low/a.cpp": {above: "f()"}, above: {}}, ORDER))
-        assert found == [f"low/a.cpp uses {above}, which is above it: f()"]
+    found = list(violations({"low/a.cpp": {"high/b.cpp": "f()"}, "high/b.cpp": {}}, ORDER))
+    assert found == ["low/a.cpp uses high/b.cpp, which is above it: f()"]
 
 
-def test_a_large_cycle_is_refused_in_a_listed_folder():
+def test_every_folder_has_to_be_listed():
+    assert list(violations({"unlisted/a.cpp": {}}, ORDER)) == ["the folder of unlisted/a.cpp has no place in the order"]
+
+
+def test_a_large_cycle_is_refused():
     assert not list(violations(ring("low", LARGEST_CYCLE), ORDER))
-    assert not list(violations(ring("unlisted", LARGEST_CYCLE + 1), ORDER))
     (found,) = violations(ring("low", LARGEST_CYCLE + 1), ORDER)
     assert found.startswith(f"{LARGEST_CYCLE + 1} files form a cycle")

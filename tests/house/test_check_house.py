@@ -11,20 +11,14 @@ MACHINE = "/wo" + "rk/main/build"
 HOST = "http://de" + "b.example.org/debian"
 UNFINISHED = "// TO" + "DO later\n"
 BROKEN = "// FIX" + "ME\n"
-STATE = """\
-  EndState end;  // graceful_end.cpp
-  std::vector<Slot> slots = {}, lost;  // slots/, claims.cpp: of this shard
-  Rng rng;                             // everybody's
-"""
 
 
 def rules_broken(path, text):
-    """The names of the rules that a repository with this file, and Core's shared state, breaks."""
+    """The names of the rules that a repository with this file breaks."""
     with tempfile.TemporaryDirectory() as folder:
-        for name, content in {check_house.SHARED_STATE: STATE, path: text}.items():
-            file = pathlib.Path(folder, name)
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_text(content)
+        file = pathlib.Path(folder, path)
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text)
         return sorted({rule for _, _, rule, _ in check_house.check_repository(folder)})
 
 
@@ -77,15 +71,6 @@ FAILS = [
     ("virtual", "src/shard_log/a.hpp", "virtual void step();\n"),
     ("virtual", "src/provider/a.hpp", "virtual void step();\n"),
     ("virtual", "src/core/a.hpp", "virtual void step();\n"),
-    ("shared state", "src/core/a.cpp", "m.end = {};\n"),
-    ("shared state", "src/core/failover/a.cpp", "m.end.answers[from] = answer;\n"),
-    ("shared state", "src/core/a.cpp", "m.end.tries += 1;\n"),
-    ("shared state", "src/core/a.cpp", "++m.end.tries;\n"),
-    ("shared state", "src/core/a.cpp", "m.end.answers.clear();\n"),
-    ("shared state", "src/core/a.cpp", "auto& end = m.end;\n"),
-    ("shared state", "src/core/a.cpp", "for (auto& [slot, job] : m.slots) job.reset();\n"),
-    ("shared state", "src/core/a.cpp", "m.lost.push_back(std::exchange(m.rng, {}));\n"),
-    ("shared state", "src/core/a.cpp", "std::erase_if(m.lost, gone);\n"),
     ("file size", "src/swim/a.cpp", "\n" * 501),
     ("file size", "include/valkey_swim/a.hpp", "\n" * 501),
     ("compiler bug", "src/swim/a.cpp", "  (left ? a : b) = {node, now + limit};\n"),
@@ -119,9 +104,6 @@ PASSES = [
     ("src/swim/a.cpp", "// a virtual clock: steady_clock, rand(), std::mutex\n"),
     ("src/swim/a.cpp", '/* time(nullptr)\n rand() */ auto s = "rand() // std::mutex"; char c = \'"\'; auto d = 1\'000;\n'),
     ("src/swim/a.cpp", "auto t = probe.time(0); auto r = rng.rand(); operand(1); run_time(0);\n"),
-    ("src/core/failover/graceful_end.cpp", "m.end.phase = Phase::idle;\n"),
-    ("src/core/slots/a.cpp", "m.slots.clear();\n"),
-    ("src/core/a.cpp", "const auto& end = m.end; if (m.end.phase == x && m.slots <= y) m.rng = z; m.lost.settled();\n"),
     ("src/swim/a.cpp", "\n" * 500),
     ("include/valkey_swim/cluster_provider.h", "#include <stdint.h>\nuint64_t f(uint64_t x);\n"),
     ("tools/a", "cd $here/root/usr; cat network/work/x; see valkey.io\n"),

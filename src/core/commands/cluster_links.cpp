@@ -1,8 +1,6 @@
 // CLUSTER LINKS: two entries for every peer that is heard, one each way, as a native node has two
 // connections. There are none here (nodes send datagrams), so nothing is ever buffered; an entry is as old as
 // the peer's last appearance.
-#include <algorithm>
-
 #include "core/commands/views.hpp"
 
 namespace vswim::core {
@@ -25,18 +23,10 @@ Reply link(const char* direction, const NodeId& peer, std::int64_t since_ms) {
 
 }  // namespace
 
-void note_links(Machine& m) {
-  const auto linked = [&](const NodeId& id) { return id != m.view.self() && m.view.is_alive(id); };
-  std::erase_if(m.linked_since, [&](const auto& entry) { return !linked(entry.first); });
-  for (const auto& [id, member] : m.view.members()) {
-    if (linked(id)) m.linked_since.emplace(id, m.now);
-  }
-}
-
-Reply cluster_links(const Machine& m) {
+Reply cluster_links(const LocalNode& local) {
   Reply::Array all;
-  for (const auto& [peer, since] : m.linked_since) {
-    const auto at = (since + m.settings.wall_offset).ns / 1'000'000;
+  for (const auto& [peer, since] : local.linked_since) {
+    const auto at = (since + local.settings.wall_offset).ns / 1'000'000;
     all.push_back(link("to", peer, at));
     all.push_back(link("from", peer, at));
   }

@@ -1,7 +1,5 @@
 // CLUSTER SLOT-STATS: keys per slot of this node's shard, and what their commands used where the engine
 // counts that, as natively with cluster-slot-stats-enabled.
-#include <algorithm>
-
 #include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
@@ -15,25 +13,19 @@ constexpr std::pair<const char*, Metric> metrics[] = {{"cpu-usec", &SlotUsage::c
                                                       {"network-bytes-in", &SlotUsage::bytes_in},
                                                       {"network-bytes-out", &SlotUsage::bytes_out}};
 
-Reply stats_of(const Machine& m, Slot slot) {
+Reply stats_of(const LocalNode& local, Slot slot) {
   Reply::Map stats;
-  stats.entries.emplace_back(Reply::bulk("key-count"), Reply::integer(m.counts.keys[slot]));
+  stats.entries.emplace_back(Reply::bulk("key-count"), Reply::integer(local.counts.keys[slot]));
   for (const auto& [name, metric] : metrics) {
-    if (!m.slot_usage) break;
-    const auto value = static_cast<std::int64_t>((*m.slot_usage)[slot].*metric);
+    if (!local.slot_usage) break;
+    const auto value = static_cast<std::int64_t>((*local.slot_usage)[slot].*metric);
     stats.entries.emplace_back(Reply::bulk(name), Reply::integer(value));
   }
   return {Reply::Array{Reply::integer(slot), {std::move(stats)}}};
 }
 
-std::optional<Slot> slot_in(const std::string& text) {
-  const auto number = parse_integer(text);
-  if (!number || *number < 0 || *number >= slot_count) return std::nullopt;
-  return static_cast<Slot>(*number);
-}
-
-Reply of_range(const Machine& m, const SlotSet& own, const Arguments& a) {
-  const auto first = slot_in(a[2]), last = slot_in(a[3]);
+Reply of_range(const LocalNode& local, const SlotSet& own, const Arguments& a) {
+  const auto first = parse_slot(a[2]), last = parse_slot(a[3]);
   if (!first || !last) return Reply::error("ERR Invalid or out of range slot");
   if (*first > *last) {
     return Reply::error("ERR Start slot number " + std::to_string(*first) +
@@ -41,19 +33,20 @@ Reply of_range(const Machine& m, const SlotSet& own, const Arguments& a) {
   }
   Reply::Array all;
   for (std::uint32_t slot = *first; slot <= *last; ++slot) {
-    if (own[slot]) all.push_back(stats_of(m, static_cast<Slot>(slot)));
+    if (own[slot]) all.push_back(stats_of(local, static_cast<Slot>(slot)));
   }
   return {std::move(all)};
 }
 
-Reply in_order(const Machine& m, const SlotSet& own, const Arguments& a) {
+Reply in_order(const LocalNode& local, const SlotSet& own, const Arguments& a) {
   const auto* wanted = std::find_if(std::begin(metrics), std::end(metrics), [&](const auto& metric) {
     return equal_ignoring_case(a[2], metric.first);
   });
-  const bool known = equal_ignoring_case(a[2], "key-count") || (wanted != std::end(metrics) && m.slot_usage);
+  const bool known =
+      equal_ignoring_case(a[2], "key-count") || (wanted != std::end(metrics) && local.slot_usage);
   if (!known) return Reply::error("ERR Unrecognized sort metric for ORDERBY.");
   const auto value = [&](Slot slot) -> std::uint64_t {
-    return wanted == std::end(metrics) ? m.counts.keys[slot] : (*m.slot_usage)[slot].*wanted->second;
+    return wanted == std::end(metrics) ? local.counts.keys[slot] : (*local.slot_usage)[slot].*wanted->second;
   };
   std::size_t limit = slot_count;
   bool ascending = false, ordered = false, limited = false;
@@ -82,16 +75,16 @@ Reply in_order(const Machine& m, const SlotSet& own, const Arguments& a) {
     return ascending ? x < y : x > y;
   });
   Reply::Array all;
-  for (std::size_t i = 0; i < std::min(limit, slots.size()); ++i) all.push_back(stats_of(m, slots[i]));
+  for (std::size_t i = 0; i < std::min(limit, slots.size()); ++i) all.push_back(stats_of(local, slots[i]));
   return {std::move(all)};
 }
 
 }  // namespace
 
-Reply cluster_slot_stats(const Machine& m, const std::vector<std::string>& a) {
-  const auto own = slots_of(m, m.view.own_shard());
-  if (equal_ignoring_case(a[1], "slotsrange") && a.size() == 4) return of_range(m, own, a);
-  if (equal_ignoring_case(a[1], "orderby") && a.size() >= 3) return in_order(m, own, a);
+Reply cluster_slot_stats(const LocalNode& local, const std::vector<std::string>& a) {
+  const auto own = local.slots_of(local.shard());
+  if (equal_ignoring_case(a[1], "slotsrange") && a.size() == 4) return of_range(local, own, a);
+  if (equal_ignoring_case(a[1], "orderby") && a.size() >= 3) return in_order(local, own, a);
   return Reply::error(subcommand_syntax_error(a[0]));
 }
 

@@ -1,22 +1,19 @@
 // CLUSTER SLOTS: [start, end, primary, replica...] per run of slots with the same primary.
-#include <algorithm>
-
 #include "core/commands/views.hpp"
 #include "core/routing/endpoints.hpp"
-#include "core/source/topology.hpp"
 
 namespace vswim::core {
 
 namespace {
 
-Reply node_entry(const Machine& m, const NodeId& id, const Caller& caller) {
-  const auto endpoint = client_endpoint_of(m.view, m.settings, id, caller.ipv6);
-  const auto& type = m.settings.preferred_endpoint_type;
+Reply node_entry(const LocalNode& local, const NodeId& id, const Caller& caller) {
+  const auto endpoint = client_endpoint_of(local.view, local.settings, id, caller.ipv6);
+  const auto& type = local.settings.preferred_endpoint_type;
   Reply::Array entry;
   if (type == "unknown-endpoint") {
     entry.push_back({Reply::Null{}});
   } else {
-    entry.push_back(Reply::bulk(preferred_host(endpoint, m.settings)));
+    entry.push_back(Reply::bulk(preferred_host(endpoint, local.settings)));
   }
   entry.push_back(Reply::integer(endpoint.client_port(caller.tls)));
   entry.push_back(Reply::bulk(id.hex()));
@@ -25,7 +22,7 @@ Reply node_entry(const Machine& m, const NodeId& id, const Caller& caller) {
   if (type != "hostname" && !endpoint.hostname.empty()) {
     more.entries.emplace_back(Reply::bulk("hostname"), Reply::bulk(endpoint.hostname));
   }
-  if (server_at_least(m, 9, 1) && !endpoint.zone.empty())
+  if (server_at_least(local, 9, 1) && !endpoint.zone.empty())
     more.entries.emplace_back(Reply::bulk("availability-zone"), Reply::bulk(endpoint.zone));
   entry.push_back({std::move(more)});
   return {std::move(entry)};
@@ -33,22 +30,22 @@ Reply node_entry(const Machine& m, const NodeId& id, const Caller& caller) {
 
 // A replica that failed or never synced is not offered to clients. Offsets of other shards are not known
 // here: there the published health decides.
-bool available(const Machine& m, const NodeId& id) {
-  const auto& member = *m.view.member(id);
+bool available(const LocalNode& local, const NodeId& id) {
+  const auto& member = *local.view.member(id);
   if (member.health == contract::Health::fail) return false;
-  const auto* info = m.view.info(id);
+  const auto* info = local.view.info(id);
   if (info == nullptr || info->health != "online") return false;
-  return member.shard != m.view.own_shard() || offset_of(m, id) > 0;
+  return member.shard != local.shard() || offset_of(local, id) > 0;
 }
 
 // Members that follow this primary of another cluster. Libraries only know whom the map names, and are to find them when the
 // slots have come here.
-std::vector<NodeId> followers_of(const Machine& m, const Route& primary) {
+std::vector<NodeId> followers_of(const Components& c, const Route& primary) {
   std::vector<NodeId> found;
-  const auto* shard = cutover::topology(m)->with_primary({primary.host, primary.port});
+  const auto* shard = c.cutover.following.topology()->with_primary({primary.host, primary.port});
   if (shard == nullptr) return found;
-  for (const auto& [id, member] : m.view.members()) {
-    const auto endpoint = endpoint_of(m.view, m.settings, id);
+  for (const auto& [id, member] : c.local.view.members()) {
+    const auto endpoint = endpoint_of(c.local.view, c.local.settings, id);
     if (std::ranges::any_of(shard->replicas, [&](const auto& one) { return endpoint.is_at(one.text()); }))
       found.push_back(id);
   }
@@ -56,46 +53,48 @@ std::vector<NodeId> followers_of(const Machine& m, const Route& primary) {
 }
 
 // Slots of another cluster, by whose primaries they are served.
-void add_outside(const Machine& m, const Caller& caller, Reply::Array& all) {
-  const auto route = [&](Slot slot) { return m.table.outside_of(slot); };
+void add_outside(const Components& c, const Caller& caller, Reply::Array& all) {
+  const auto route = [&](Slot slot) { return c.local.table.outside_of(slot); };
   for (const auto& range : runs(
            0, slot_count - 1, [&](Slot slot) { return route(slot) != nullptr; },
            [&](Slot a, Slot b) { return route(a) == route(b); })) {
     const auto& primary = *route(range.first);
-    const auto port = port_for(cutover::topology(m)->ports, primary.primary.hex(), caller.tls, primary.port);
+    const auto port =
+        port_for(c.cutover.following.topology()->ports, primary.primary.hex(), caller.tls, primary.port);
     Reply::Array node = {
         Reply::bulk(primary.host), Reply::integer(port), Reply::bulk(primary.primary.hex()), {Reply::Map{}}};
     Reply::Array entry = {Reply::integer(range.first), Reply::integer(range.last), {std::move(node)}};
-    for (const auto& follower : followers_of(m, primary)) entry.push_back(node_entry(m, follower, caller));
+    for (const auto& follower : followers_of(c, primary))
+      entry.push_back(node_entry(c.local, follower, caller));
     all.push_back({std::move(entry)});
   }
 }
 
 }  // namespace
 
-std::uint64_t offset_of(const Machine& m, const NodeId& id) {
-  if (id == m.view.self()) return m.engine.report.offset;
-  const auto known = m.view.offset(id);
+std::uint64_t offset_of(const LocalNode& local, const NodeId& id) {
+  if (id == local.self()) return local.engine.report.offset;
+  const auto known = local.view.offset(id);
   return known ? known->offset : 0;
 }
 
-Reply cluster_slots(const Machine& m, const Caller& caller) {
+Reply cluster_slots(const Components& c, const Caller& caller) {
   Reply::Array all;
-  const auto& owner = m.table.owner;
+  const auto& owner = c.local.table.owner;
   const auto routed = [&](Slot slot) {
-    return owner[slot] != RoutingTable::unowned && m.table.routes[owner[slot]].known;
+    return owner[slot] != RoutingTable::unowned && c.local.table.routes[owner[slot]].known;
   };
   for (const auto& range :
        runs(0, slot_count - 1, routed, [&](Slot a, Slot b) { return owner[a] == owner[b]; })) {
-    const auto& primary = m.table.routes[owner[range.first]].primary;
+    const auto& primary = c.local.table.routes[owner[range.first]].primary;
     Reply::Array entry = {Reply::integer(range.first), Reply::integer(range.last),
-                          node_entry(m, primary, caller)};
-    for (const auto& replica : replicas_of(m, primary)) {
-      if (available(m, replica)) entry.push_back(node_entry(m, replica, caller));
+                          node_entry(c.local, primary, caller)};
+    for (const auto& replica : replicas_of(c.local, primary)) {
+      if (available(c.local, replica)) entry.push_back(node_entry(c.local, replica, caller));
     }
     all.push_back({std::move(entry)});
   }
-  if (m.table.outside && cutover::topology(m) != nullptr) add_outside(m, caller, all);
+  if (c.local.table.outside && c.cutover.following.topology() != nullptr) add_outside(c, caller, all);
   return {std::move(all)};
 }
 

@@ -1,8 +1,6 @@
 // ADDSLOTS and its relatives: checked as natively against the routing view, then handed to the slot jobs.
 // What concerns another shard's slots is that shard's business: accepted where it changes nothing, else
 // refused.
-#include <algorithm>
-
 #include "base/text.hpp"
 #include "core/commands/commands.hpp"
 
@@ -11,7 +9,6 @@ namespace vswim::core {
 namespace {
 
 constexpr Duration slot_command_limit = seconds(2);
-constexpr Duration take_limit = seconds(5);  // outlives a failover of the owner
 
 struct ParsedSlots {
   SlotSet slots;
@@ -20,32 +17,32 @@ struct ParsedSlots {
 
 // The first native complaint about this slot, or none. What is queued counts: valkey-cli sends DELSLOTS and ADDSLOTS in
 // one transaction.
-std::string complaint(const Machine& m, const SlotSet& before, Slot slot, bool removing) {
+std::string complaint(const Components& c, const SlotSet& before, Slot slot, bool removing) {
   const auto number = std::to_string(slot);
-  const auto place = place_of(m, slot);
+  const auto place = c.slot_jobs.place_of(slot);
   if (removing && !place.here() && !place.elsewhere) return "ERR Slot " + number + " is already unassigned";
-  if (!removing && (place.here() || (place.elsewhere && !m.takes.disowned[slot])))
+  if (!removing && (place.here() || (place.elsewhere && !c.taker.disowned()[slot])))
     return "ERR Slot " + number + " is already busy";
   if (place.ends) return "ERR Slot " + number + std::string(being_migrated);
   if (before[slot]) return "ERR Slot " + number + " specified multiple times";
   return "";
 }
 
-ParsedSlots parse_list(const Machine& m, const Arguments& arguments, bool removing) {
+ParsedSlots parse_list(const Components& c, const Arguments& arguments, bool removing) {
   ParsedSlots parsed;
   for (std::size_t i = 1; i < arguments.size(); ++i) {
     if (!parse_slot(arguments[i])) return {{}, "ERR Invalid or out of range slot"};
   }
   for (std::size_t i = 1; i < arguments.size(); ++i) {
     const auto slot = *parse_slot(arguments[i]);
-    parsed.error = complaint(m, parsed.slots, slot, removing);
+    parsed.error = complaint(c, parsed.slots, slot, removing);
     if (!parsed.error.empty()) return parsed;
     parsed.slots.set(slot);
   }
   return parsed;
 }
 
-ParsedSlots parse_ranges(const Machine& m, const Arguments& arguments, bool removing) {
+ParsedSlots parse_ranges(const Components& c, const Arguments& arguments, bool removing) {
   ParsedSlots parsed;
   if (arguments.size() % 2 == 0) {
     const auto name = removing ? "delslotsrange" : "addslotsrange";
@@ -61,7 +58,7 @@ ParsedSlots parse_ranges(const Machine& m, const Arguments& arguments, bool remo
                   std::to_string(*last)};
     }
     for (std::uint32_t n = *first; n <= *last; ++n) {
-      parsed.error = complaint(m, parsed.slots, static_cast<Slot>(n), removing);
+      parsed.error = complaint(c, parsed.slots, static_cast<Slot>(n), removing);
       if (!parsed.error.empty()) return parsed;
       parsed.slots.set(n);
     }
@@ -69,28 +66,25 @@ ParsedSlots parse_ranges(const Machine& m, const Arguments& arguments, bool remo
   return parsed;
 }
 
-// From its owner, with whatever keys that one holds left there.
-void take(Machine& m, const Invocation& call, Slot slot) {
-  take_disowned(m, {slot, KeysLeft::stay, waiting_client(m, call), m.now + take_limit});
-}
-
-void queue(Machine& m, const Invocation& call, const SlotSet& slots, bool removing) {
-  if (m.is_replica_role()) {
-    return m.reply(call.ticket, Reply::error("ERR slots are assigned to primaries, this node is a replica"));
+void queue(Components& c, const Invocation& call, const SlotSet& slots, bool removing) {
+  if (c.local.is_replica_role()) {
+    return c.out.refuse(call.ticket, "ERR slots are assigned to primaries, this node is a replica");
   }
   SlotJob job;
   (removing ? job.remove : job.add) = slots;
   if (removing) {
-    disown(m, slots);
-    linger_deleted(m, slots & m.log.slots().owned());
-  } else if (const auto taken = slots & m.takes.disowned; taken.any()) {
-    if (taken.count() == 1 && slots.count() == 1) return take(m, call, runs(taken).front().first);
-    return m.reply(call.ticket, Reply::error("ERR Slot " + std::to_string(runs(taken).front().first) +
-                                             " is already busy"));
+    c.taker.disown(slots);
+    c.lingering.add_deleted(slots & c.local.log.slots().owned());
+  } else if (const auto taken = slots & c.taker.disowned(); taken.any()) {
+    // The slot is taken from its owner, which keeps whatever keys it has.
+    if (slots.count() == 1)
+      return c.taker.take_disowned(runs(taken).front().first, c.waits.waiting_client(call));
+    return c.out.refuse(call.ticket,
+                        "ERR Slot " + std::to_string(runs(taken).front().first) + " is already busy");
   }
-  if (!removing) keep_slots(m, slots);
-  job.client = waiting_client(m, call);
-  change_slots(m, std::move(job), slot_command_limit);
+  if (!removing) c.slot_jobs.keep(slots);
+  job.client = c.waits.waiting_client(call);
+  c.slot_jobs.add(std::move(job), slot_command_limit);
 }
 
 }  // namespace
@@ -101,19 +95,19 @@ std::optional<Slot> parse_slot(const std::string& text) {
   return static_cast<Slot>(*slot);
 }
 
-void slot_command(Machine& m, Command command, const Invocation& call) {
+void slot_command(Components& c, Command command, const Invocation& call) {
   if (command == Command::flushslots) {
-    if (m.engine.report.keys != 0) {
-      return m.reply(call.ticket, Reply::error("ERR DB must be empty to perform CLUSTER FLUSHSLOTS."));
+    if (c.local.engine.report.keys != 0) {
+      return c.out.refuse(call.ticket, "ERR DB must be empty to perform CLUSTER FLUSHSLOTS.");
     }
-    return queue(m, call, m.log.slots().owned(), true);
+    return queue(c, call, c.local.log.slots().owned(), true);
   }
   const bool removing = command == Command::delslots || command == Command::delslotsrange;
   const bool list = command == Command::addslots || command == Command::delslots;
   const auto parsed =
-      list ? parse_list(m, call.arguments, removing) : parse_ranges(m, call.arguments, removing);
-  if (!parsed.error.empty()) return m.reply(call.ticket, Reply::error(parsed.error));
-  queue(m, call, parsed.slots, removing);
+      list ? parse_list(c, call.arguments, removing) : parse_ranges(c, call.arguments, removing);
+  if (!parsed.error.empty()) return c.out.refuse(call.ticket, parsed.error);
+  queue(c, call, parsed.slots, removing);
 }
 
 }  // namespace vswim::core

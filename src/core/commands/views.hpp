@@ -1,50 +1,28 @@
-// The CLUSTER views, rendered from what Core has cached: pure functions of a Machine.
+// The CLUSTER commands that only read. They render what Core has cached.
 #pragma once
 
-#include <string>
-#include <vector>
-
-#include "core/machine.hpp"
-#include "core/status/verdict.hpp"
+#include "core/assembly/components.hpp"
 
 namespace vswim::core {
 
-// A member's health in a node's words. FAIL is the word of a majority natively: who hears less than half of
-// the members may itself be the one that is cut off, and says `fail?`.
-class ToldHealth {
- public:
-  explicit ToldHealth(const Machine& m);
-  contract::Health of(const contract::Member& member) const {
-    return member.health == contract::Health::fail && !sure_ ? contract::Health::pfail : member.health;
-  }
-
- private:
-  bool sure_;
-};
-
-// A slot that CLUSTER SETSLOT has opened: which way its keys go. Once everybody knows its new owner it is none, although
-// this shard's log, or a replica's copy of it, is still to follow.
+// The direction of a slot that CLUSTER SETSLOT has opened. It has none once everybody knows its new owner, although this shard's
+// log, or a replica's copy of it, may still have to follow.
 enum class OpenWay : std::uint8_t { none, out, in };
-OpenWay open_way(const Machine& m, Slot slot);
 
-std::string node_line(const Machine& m, const NodeId& id,
-                      const Caller& caller);  // one line of CLUSTER NODES, no newline
-std::string cluster_nodes(const Machine& m, const Caller& caller);
-Reply cluster_slots(const Machine& m, const Caller& caller);
-Reply cluster_shards(const Machine& m, const Caller& caller);
-Reply cluster_links(const Machine& m);
-Reply cluster_slot_stats(const Machine& m, const std::vector<std::string>& arguments);
-std::string cluster_info(const Machine& m, Instant now);
-status::Cause outage_after_own_loss(const Machine& m);  // of a primary; as swim_automatic_failover has it
+OpenWay open_way(const LocalNode& local, Slot slot);
 
-// Lines by the older protocol (`plain`): what a terminal shows of one long text is full of escapes there.
-Reply text_reply(const std::string& text, bool plain);
+std::string node_line(const Components& c, const NodeId& id, const Caller& caller);  // without a newline
+std::string cluster_nodes(const Components& c, const Caller& caller);
+Reply cluster_slots(const Components& c, const Caller& caller);
+Reply cluster_shards(const LocalNode& local, const Caller& caller);
+Reply cluster_links(const LocalNode& local);
+Reply cluster_slot_stats(const LocalNode& local, const std::vector<std::string>& arguments);
+std::string cluster_info(const Components& c, Instant now);
+std::string awaited_replicas(const Components& c);
 
-// The server this runs in: what a reply holds differs between releases.
-bool server_at_least(const Machine& m, int major, int minor);
-// Slots that route to this shard, as the routing table says.
-SlotSet slots_of(const Machine& m, const ShardId& shard);
-std::vector<NodeId> replicas_of(const Machine& m, const NodeId& primary);
-std::uint64_t offset_of(const Machine& m, const NodeId& id);
+// Some replies differ between releases of the server.
+bool server_at_least(const LocalNode& local, int major, int minor);
+std::vector<NodeId> replicas_of(const LocalNode& local, const NodeId& primary);
+std::uint64_t offset_of(const LocalNode& local, const NodeId& id);
 
 }  // namespace vswim::core

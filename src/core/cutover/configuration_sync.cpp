@@ -1,9 +1,6 @@
-// Gives this server the users of the source before a cutover sends their clients here, and finds out what else will be different.
-#include <utility>
+#include "core/cutover/configuration_sync.hpp"
 
-#include "core/cutover/state.hpp"
 #include "core/protocol/info.hpp"
-#include "core/protocol/reply.hpp"
 
 namespace vswim::core::cutover {
 
@@ -18,15 +15,16 @@ std::string listed(const Names& names) {
   return text;
 }
 
-void run_here(Machine& m, ServerCommands commands, ResponseHandler handler) {
-  send(m, m.cutover->configuration.requester,
-       {.to = {}, .commands = std::move(commands), .lane = ServerRequest::Lane::local}, std::move(handler));
+}  // namespace
+
+void ConfigurationSync::run_here(ServerCommands commands, SourceClient::Handler handler) {
+  client_.send(s_.requester, {.to = {}, .commands = std::move(commands), .lane = ServerRequest::Lane::local},
+               std::move(handler));
 }
 
-void on_users_changed(Machine& m, const ServerResponse& response) {
-  auto& s = m.cutover->configuration;
-  if (!s.difference) return;
-  auto& difference = *s.difference;
+void ConfigurationSync::on_users_changed(const ServerResponse& response) {
+  if (!s_.difference) return;
+  auto& difference = *s_.difference;
   std::vector<std::string> copied;
   for (std::size_t i = 0; i < response.replies.size() && i < difference.user_changes.size(); ++i) {
     const auto& command = difference.user_changes[i];
@@ -38,73 +36,70 @@ void on_users_changed(Machine& m, const ServerResponse& response) {
     } else if (command[1] == "SETUSER") {
       copied.push_back(command[2]);
     } else if (command[1] == "DELUSER") {
-      s.unsaved_users.erase(command[2]);
-      m.note(NoteLevel::notice,
-             "user " + command[2] + " was deleted in the other cluster, and is deleted here too");
+      s_.unsaved_users.erase(command[2]);
+      out_.notice("user " + command[2] + " was deleted in the other cluster, and is deleted here too");
     }
   }
   if (copied.empty()) return;
-  m.note(difference.has_acl_file ? NoteLevel::notice : NoteLevel::warning,
-         "users that came from the other cluster: " + listed(copied) +
-             (difference.has_acl_file ? "" : "; they are in memory only until CONFIG REWRITE"));
-  if (!difference.has_acl_file) s.unsaved_users.insert(copied.begin(), copied.end());
+  out_.note(difference.has_acl_file ? NoteLevel::notice : NoteLevel::warning,
+            "users that came from the other cluster: " + listed(copied) +
+                (difference.has_acl_file ? "" : "; they are in memory only until CONFIG REWRITE"));
+  if (!difference.has_acl_file) s_.unsaved_users.insert(copied.begin(), copied.end());
 }
 
-void compare(Machine& m, const ServerAddress& primary, const std::string& run_id,
-             const std::vector<Reply>& source_replies, const std::vector<Reply>& own_replies) {
-  auto& s = m.cutover->configuration;
+void ConfigurationSync::compare(const ServerAddress& primary, const std::string& run_id,
+                                const std::vector<Reply>& source_replies,
+                                const std::vector<Reply>& own_replies) {
   // A source that has restarted or failed over may just have lost its users.
-  const bool is_same_server = std::exchange(s.source_run_id, run_id) == run_id && !run_id.empty();
-  const auto earlier = s.difference && is_same_server ? s.difference->source_users : source::Users{};
-  auto& difference = s.difference.emplace(
+  const bool is_same_server = std::exchange(s_.source_run_id, run_id) == run_id && !run_id.empty();
+  const auto earlier = s_.difference && is_same_server ? s_.difference->source_users : source::Users{};
+  auto& difference = s_.difference.emplace(
       source::compare_configuration(primary.text(), source_replies, own_replies, earlier));
-  if (!m.settings.slots) difference.obstacle.clear();  // A set has all databases.
-  if (!difference.user_changes.empty()) run_here(m, difference.user_changes, on_users_changed);
+  if (settings_.policy().has_all_databases) difference.obstacle.clear();
+  if (!difference.user_changes.empty())
+    run_here(difference.user_changes, [this](const auto& response) { on_users_changed(response); });
 }
 
-}  // namespace
-
-void step_configuration(Machine& m) {
-  auto& s = *m.cutover;
-  const auto* shard = followed_shard(m);
-  if (s.is_complete || shard == nullptr || source_is_this_cluster(m) || !s.takeover.machine.is_idle()) return;
-  if (!is_due(m, s.configuration.requester, comparison_interval)) return;
+void ConfigurationSync::step() {
+  const auto* shard = following_.followed_shard();
+  if (following_.is_complete() || shard == nullptr || following_.source_is_this_cluster() ||
+      !machine_.is_idle())
+    return;
+  if (!client_.is_due(s_.requester, comparison_interval)) return;
   auto commands = source::configuration_commands();
   commands.push_back({"INFO", "server"});
-  send(m, s.configuration.requester, {.to = shard->primary, .commands = commands},
-       [primary = shard->primary, count = commands.size()](Machine& machine, ServerResponse response) {
-         if (!response.is_complete(count)) {
-           machine.cutover->configuration.requester.next = machine.in(retry_interval);
-           return;
-         }
-         const std::string run_id(info_value(reply_text(response.replies.back()), "run_id"));
-         response.replies.pop_back();
-         run_here(machine, source::configuration_commands(),
-                  [primary, run_id, response](Machine& again, const ServerResponse& own) {
-                    compare(again, primary, run_id, response.replies, own.replies);
-                  });
-       });
+  client_.send(s_.requester, {.to = shard->primary, .commands = commands},
+               [primary = shard->primary, count = commands.size(), this](ServerResponse response) {
+                 if (!response.is_complete(count)) {
+                   s_.requester.next = clock_.in(retry_interval);
+                   return;
+                 }
+                 const std::string run_id(info_value(reply_text(response.replies.back()), "run_id"));
+                 response.replies.pop_back();
+                 run_here(source::configuration_commands(),
+                          [primary, run_id, response, this](const ServerResponse& own) {
+                            compare(primary, run_id, response.replies, own.replies);
+                          });
+               });
 }
 
-std::vector<std::string> configuration_remarks(const Machine& m) {
-  const auto& s = m.cutover->configuration;
-  auto remarks = s.difference ? s.difference->remarks : std::vector<std::string>{};
-  if (!s.unsaved_users.empty())
+std::vector<std::string> ConfigurationSync::remarks() const {
+  auto remarks = s_.difference ? s_.difference->remarks : std::vector<std::string>{};
+  if (!s_.unsaved_users.empty())
     remarks.push_back(
         "users that came from the other cluster are in memory only, and CONFIG REWRITE keeps them: " +
-        listed(s.unsaved_users));
-  if (is_follower(m) && m.engine.report.replicas < m.settings.replicas_needed)
+        listed(s_.unsaved_users));
+  if (following_.is_follower() && engine_.replicas < settings_.replicas_needed)
     remarks.push_back(
         "after a takeover its shard refuses writes until it has enough replicas: "
         "swim.min-sync-replicas or min-replicas-to-write asks for " +
-        std::to_string(m.settings.replicas_needed) + ", and it has " +
-        std::to_string(m.engine.report.replicas));
+        std::to_string(settings_.replicas_needed) + ", and it has " + std::to_string(engine_.replicas));
   return remarks;
 }
 
-std::string configuration_obstacle(const Machine& m) {
-  if (const auto& difference = m.cutover->configuration.difference) return difference->obstacle;
-  const auto* shard = followed_shard(m);
+std::string ConfigurationSync::obstacle() const {
+  if (const auto& difference = s_.difference) return difference->obstacle;
+  const auto* shard = following_.followed_shard();
   return shard == nullptr ? "" : "the users of " + shard->primary.text() + " have not been asked for yet";
 }
 

@@ -1,97 +1,83 @@
-// Runs the fence (fence.hpp) at a primary for as long as its log has the record of a complete cutover.
-#include <utility>
+#include "core/cutover/fencing.hpp"
 
-#include "core/cutover/state.hpp"
+#include "core/node/source_records.hpp"
 
 namespace vswim::core::cutover {
 
 namespace {
-
-std::vector<ServerAddress> unfenced_servers(const Machine& m) {
-  const auto* record = source_record(m);
-  if (record == nullptr || (!record->followed && record->unfenced.empty())) return {};
-  auto servers = servers_of_source(m);
-  servers.insert(servers.end(), record->unfenced.begin(), record->unfenced.end());
-  return servers;
-}
 
 std::string warning_text(const ServerAddress& server, const std::string& refusal) {
   return server.text() + " of the old cluster cannot be fenced, and may accept writes. It answers \"" +
          refusal + "\". Stop it, or let primaryuser log in there";
 }
 
-void on_probe(Machine& m, const ServerAddress& server, const ServerResponse& response) {
-  auto& s = *m.cutover;
-  if (!s.fence || !m.primary_here) return;
-  const auto is_member = [&](const NodeId& node) { return m.view.member(node) != nullptr; };
-  // The history of a loaded dump may be that of the source, which its own replicas continue too.
-  const auto& engine = m.engine.report;
-  const auto own_history = engine.history == engine.loaded.history ? "" : engine.history;
-  const bool was_refusing = s.fence->refusals().contains(server);
-  auto commands =
-      s.fence->on_probe(server, response, {m.log.slots().owned(), own_history, is_member, generation(m)});
-  if (!was_refusing && s.fence->refusals().contains(server))
-    m.note(NoteLevel::warning, warning_text(server, s.fence->refusals().at(server)));
-  if (commands.empty()) return;
-  const bool is_native = commands.back().front() == "QUIT";
-  m.note(
-      NoteLevel::warning,
-      server.text() +
-          (is_native ? " was started without this module and" : " belongs to the old cluster and") +
-          " wants to serve slots that are served here: they are deleted there. " +
-          (is_native ? "Start it with the module" : "SWIM.FOLLOW DEMOTE makes that cluster follow this one"));
-  send(m, s.fence_probe, {.to = server, .commands = std::move(commands), .lane = ServerRequest::Lane::probe},
-       [](Machine&, const ServerResponse&) {});
-}
-
 }  // namespace
 
-std::vector<ServerAddress> servers_of_source(const Machine& m) {
-  std::set<ServerAddress> servers(source_servers(m).begin(), source_servers(m).end());
-  if (topology(m) != nullptr && !source_is_this_cluster(m)) {
-    for (const auto& node : topology(m)->nodes) {
-      if (const auto address = parse_address(node.address)) servers.insert(*address);
-    }
-  }
-  return {servers.begin(), servers.end()};
+std::vector<ServerAddress> Fencing::unfenced_servers() const {
+  const auto* record = source_record(local_);
+  if (record == nullptr || (!record->followed && record->unfenced.empty())) return {};
+  auto servers = following_.servers_of_source();
+  servers.insert(servers.end(), record->unfenced.begin(), record->unfenced.end());
+  return servers;
 }
 
-std::vector<std::string> fence_warnings(const Machine& m) {
+void Fencing::on_probe(const ServerAddress& server, const ServerResponse& response) {
+  if (!s_.fence || !local_.primary_here) return;
+  const auto is_member = [&](const NodeId& node) { return view_.member(node) != nullptr; };
+  // The history of a loaded dump may be that of the source, which its own replicas continue too.
+  const auto& engine = engine_;
+  const auto own_history = engine.history == engine.loaded.history ? "" : engine.history;
+  const bool was_refusing = s_.fence->refusals().contains(server);
+  auto commands = s_.fence->on_probe(server, response,
+                                     {log_.slots().owned(), own_history, is_member, generation(local_)});
+  if (!was_refusing && s_.fence->refusals().contains(server))
+    out_.warn(warning_text(server, s_.fence->refusals().at(server)));
+  if (commands.empty()) return;
+  const bool is_native = commands.back().front() == "QUIT";
+  out_.warn(
+      server.text() +
+      (is_native ? " was started without this module and" : " belongs to the old cluster and") +
+      " wants to serve slots that are served here: they are deleted there. " +
+      (is_native ? "Start it with the module" : "SWIM.FOLLOW DEMOTE makes that cluster follow this one"));
+  client_.send(s_.fence_probe,
+               {.to = server, .commands = std::move(commands), .lane = ServerRequest::Lane::probe},
+               [](const ServerResponse&) {});
+}
+
+std::vector<std::string> Fencing::warnings() const {
   std::vector<std::string> warnings;
-  if (!m.cutover->fence || m.cutover->was_ended) return warnings;
-  for (const auto& [server, refusal] : m.cutover->fence->refusals())
+  if (!s_.fence || following_.was_ended()) return warnings;
+  for (const auto& [server, refusal] : s_.fence->refusals())
     warnings.push_back(warning_text(server, refusal));
   return warnings;
 }
 
-void step_fence(Machine& m) {
-  auto& s = *m.cutover;
-  const auto* record = cutover_record(m);
-  if (record == nullptr || !record->is_complete || !m.primary_here) return s.fence.reset();
-  if (!s.takeover.machine.is_idle() || !is_due(m, s.fence_probe, Fence::interval)) return;
-  auto logged = source_record(m) == nullptr ? std::nullopt : std::optional(*source_record(m));
-  if (!s.fence)
-    s.fence.emplace(record->source.primary, unfenced_servers(m), logged.value_or(SourceRecord{}).retired);
-  if (const auto server = s.fence->next_target()) {
-    if (logged && logged->retired != s.fence->retired() && next_may_go(m, s.record_write)) {
-      logged->retired = s.fence->retired();
-      s.record_write = write_log(m, {record_write(m, SourceRecord::key, record_text(*logged))});
+void Fencing::step() {
+  const auto* record = cutover_record(local_);
+  if (record == nullptr || !record->is_complete || !local_.primary_here) return s_.fence.reset();
+  if (!machine_.is_idle() || !client_.is_due(s_.fence_probe, Fence::interval)) return;
+  auto logged = source_record(local_) == nullptr ? std::nullopt : std::optional(*source_record(local_));
+  if (!s_.fence)
+    s_.fence.emplace(record->source.primary, unfenced_servers(), logged.value_or(SourceRecord{}).retired);
+  if (const auto server = s_.fence->next_target()) {
+    if (logged && logged->retired != s_.fence->retired()) {
+      logged->retired = s_.fence->retired();
+      recorder_.write({local_.log_write(SourceRecord::key, record_text(*logged))});
     }
-    return send(
-        m, s.fence_probe, {.to = *server, .commands = Fence::probe(), .lane = ServerRequest::Lane::probe},
-        [server](Machine& machine, const ServerResponse& response) { on_probe(machine, *server, response); });
+    return client_.send(s_.fence_probe,
+                        {.to = *server, .commands = Fence::probe(), .lane = ServerRequest::Lane::probe},
+                        [server, this](const ServerResponse& response) { on_probe(*server, response); });
   }
-  end_fence(m);
+  end();
 }
 
-void end_fence(Machine& m) {
-  auto& s = *m.cutover;
-  const auto* record = cutover_record(m);
-  if (record == nullptr || !record->is_complete || !m.primary_here || !next_may_go(m, s.record_write)) return;
-  s.record_write = write_log(
-      m, {record_write(m, CutoverRecord::key, std::nullopt),
-          record_write(m, SourceRecord::key,
-                       record_text(SourceRecord{.has_served = true, .generation = generation(m)}))});
+void Fencing::end() {
+  const auto* record = cutover_record(local_);
+  if (record == nullptr || !record->is_complete || !local_.primary_here) return;
+  recorder_.write(
+      {local_.log_write(CutoverRecord::key, std::nullopt),
+       local_.log_write(SourceRecord::key,
+                        record_text(SourceRecord{.has_served = true, .generation = generation(local_)}))});
 }
 
 }  // namespace vswim::core::cutover

@@ -1,11 +1,10 @@
-// Finds this server's place: the shard of the source that it follows, the cluster of the other followers, and its shard there.
-// Followers tell each other by gossip whom they follow, and placement.hpp draws the conclusions.
-#include <algorithm>
+#include "core/cutover/placing.hpp"
 
-#include "core/cutover/state.hpp"
-#include "core/failover/standing.hpp"
+#include <iterator>
+
+#include "core/node/peers.hpp"
+#include "core/node/source_records.hpp"
 #include "core/routing/endpoints.hpp"
-#include "core/slots/slot_batch.hpp"
 
 namespace vswim::core::cutover {
 
@@ -21,12 +20,14 @@ std::string follower_key(const NodeId& node) { return "node:" + node.hex() + ":f
 
 bool has_data(const EngineReport& engine) { return engine.keys > 0 || engine.link_up; }
 
+}  // namespace
+
 // ---- the other followers ----
 
 // A follower of release 95ba3dd publishes nothing, but its primary lists it.
-const source::Shard* shard_that_lists(const Machine& m, const NodeId& node) {
-  const auto endpoint = endpoint_of(m.view, m.settings, node);
-  for (const auto& shard : topology(m)->shards) {
+const source::Shard* Placing::shard_that_lists(const NodeId& node) const {
+  const auto endpoint = endpoint_of(view_, settings_, node);
+  for (const auto& shard : following_.topology()->shards) {
     if (std::ranges::any_of(shard.replicas,
                             [&](const auto& replica) { return endpoint.is_at(replica.text()); }))
       return &shard;
@@ -34,241 +35,238 @@ const source::Shard* shard_that_lists(const Machine& m, const NodeId& node) {
   return nullptr;
 }
 
-std::optional<Group> group_of(const Machine& m, const contract::Member& member) {
-  if (member.health == contract::Health::fail || m.view.info(member.id) == nullptr) return std::nullopt;
-  const auto* published = m.view.global().value(follower_key(member.id));
+std::optional<Group> Placing::group_of(const contract::Member& member) const {
+  if (member.health == contract::Health::fail || view_.info(member.id) == nullptr) return std::nullopt;
+  const auto* published = view_.global().value(follower_key(member.id));
   const auto primary =
       published == nullptr ? std::nullopt : parse_address(published->substr(0, published->find(' ')));
-  const auto* shard = primary                           ? topology(m)->with_primary(*primary)
-                      : !accepts_versions(m, member.id) ? shard_that_lists(m, member.id)
-                                                        : nullptr;
+  const auto* shard = primary                                ? following_.topology()->with_primary(*primary)
+                      : !accepts_versions(local_, member.id) ? shard_that_lists(member.id)
+                                                             : nullptr;
   if (shard == nullptr) return std::nullopt;
   Group group{member.shard, member.id, shard->id, !primary || !published->ends_with(no_copy_suffix),
-              preference_of(m, member.id)};
-  std::ranges::copy_if(m.view.members_of(member.shard), std::back_inserter(group.replicas),
-                       [&](const NodeId& node) { return node != member.id && m.view.is_alive(node); });
+              preference_of(local_, member.id)};
+  std::ranges::copy_if(view_.members_of(member.shard), std::back_inserter(group.replicas),
+                       [&](const NodeId& node) { return node != member.id && view_.is_alive(node); });
   return group;
 }
 
-// The servers are configured alike, so their bus ports are as far from their client ports as this server's.
-std::optional<Address> bus_address(const Machine& m, const ServerAddress& server) {
+// The servers are configured alike, so their bus ports are as far from their client ports as this server's_.
+std::optional<Address> Placing::bus_address(const ServerAddress& server) const {
   constexpr int usual_distance = 10'000, highest_port = 65'535;
-  const auto own = m.settings.tls_replication ? m.settings.tls_port : m.settings.port;
+  const auto own = settings_.tls_replication ? settings_.tls_port : settings_.port;
   const int port =
-      server.port + (own == 0 || m.settings.bus_port <= own ? usual_distance : m.settings.bus_port - own);
+      server.port + (own == 0 || settings_.bus_port <= own ? usual_distance : settings_.bus_port - own);
   return port > highest_port ? std::nullopt : Address::parse(server.host, static_cast<std::uint16_t>(port));
 }
 
 // Returns servers that belong in one cluster with this one, and are not its members yet.
-std::vector<Address> servers_to_meet(const Machine& m) {
+std::vector<Address> Placing::servers_to_meet() const {
   std::vector<Address> found;
   const auto add = [&](const std::optional<NodeId>& id, const ServerAddress& server) {
-    const auto bus = bus_address(m, server);
-    if (id && bus && m.view.member(*id) == nullptr) found.push_back(*bus);
+    const auto bus = bus_address(server);
+    if (id && bus && view_.member(*id) == nullptr) found.push_back(*bus);
   };
-  if (!m.cutover->demoted_to.empty()) return found;
-  if (const auto* source = topology(m); source != nullptr && source->is_configured_alike) {
+  if (!following_.demoted_to().empty()) return found;
+  if (const auto* source = following_.topology(); source != nullptr && source->is_configured_alike) {
     for (const auto& shard : source->shards)
       add(NodeId::parse(shard.id), {shard.ip.empty() ? shard.primary.host : shard.ip, shard.primary.port});
   } else {
-    for (const auto& [id, peer] : m.cutover->monitor.peers()) add(id, peer.address);
+    for (const auto& [id, peer] : following_.monitor().peers()) add(id, peer.address);
   }
   return found;
 }
 
 // In a migration in place, the source still lists the restarted servers as its own nodes.
-const source::NodeLine* line_in_source(const Machine& m, const NodeId& node) {
-  const auto endpoint = endpoint_of(m.view, m.settings, node);
-  const auto& lines = topology(m)->nodes;
+const source::NodeLine* Placing::line_in_source(const NodeId& node) const {
+  const auto endpoint = endpoint_of(view_, settings_, node);
+  const auto& lines = following_.topology()->nodes;
   const auto found =
       std::ranges::find_if(lines, [&](const auto& line) { return endpoint.is_at(line.address); });
-  return found == lines.end() || source_is_this_cluster(m) ? nullptr : &*found;
+  return found == lines.end() || following_.source_is_this_cluster() ? nullptr : &*found;
 }
 
 // ---- which shard of the source this server follows ----
 
 // A dump and the stream tell whose data this is. After a restart with an append-only file, the log or the keys do.
-const source::Shard* shard_of_data(const Machine& m) {
-  const auto& source = *topology(m);
-  const auto& engine = m.engine.report;
+const source::Shard* Placing::shard_of_data() const {
+  const auto& source = *following_.topology();
+  const auto& engine = engine_;
   const auto same =
       std::ranges::find_if(source.shards, [&](const auto& shard) { return shard.continues(engine.history); });
-  if (same != source.shards.end() && (has_data(engine) || m.copy.is_as_loaded())) return &*same;
-  if (const auto* record = cutover_record(m); record != nullptr && !record->is_complete)
+  if (same != source.shards.end() && (has_data(engine) || copy_.is_as_loaded())) return &*same;
+  if (const auto* record = cutover_record(local_); record != nullptr && !record->is_complete)
     return source.with_primary(record->source.primary);
-  if (const auto* current = followed_shard(m)) return current;
-  const auto slots_with_keys = [&](const source::Shard& shard) { return with_keys(m, shard.slots).count(); };
+  if (const auto* current = following_.followed_shard()) return current;
+  const auto slots_with_keys = [&](const source::Shard& shard) {
+    return with_keys(local_, shard.slots).count();
+  };
   const auto most = std::ranges::max_element(source.shards, {}, slots_with_keys);
   if (slots_with_keys(*most) > 0) return &*most;
-  const auto followed = last_followed(m);
+  const auto followed = following_.last_followed();
   return followed ? source.with_primary(followed->primary) : nullptr;
 }
 
-const source::Shard* shard_for_newcomer(Machine& m, std::vector<Group> others) {
-  const auto& source = *topology(m);
-  const auto* line = line_in_source(m, m.view.self());
+const source::Shard* Placing::shard_for_newcomer(std::vector<Group> others) {
+  const auto& source = *following_.topology();
+  const auto* line = line_in_source(local_.self());
   if (const auto* former = line == nullptr ? nullptr : source.with_id(line->primary_id)) return former;
-  std::erase_if(others, [&](const Group& group) { return group.follower == m.view.self(); });
+  std::erase_if(others, [&](const Group& group) { return group.follower == local_.self(); });
   const auto neediest = neediest_shards(others, source);
-  if (std::ranges::count(neediest, followed_shard(m)) > 0) return followed_shard(m);
-  return neediest.empty() ? nullptr : neediest[m.rng.below(neediest.size())];
+  if (std::ranges::count(neediest, following_.followed_shard()) > 0) return following_.followed_shard();
+  return neediest.empty() ? nullptr : neediest[rng_.below(neediest.size())];
 }
 
 // An empty server first meets the other followers, so that a shard's data crosses the link to the source only once.
-bool is_meeting(const Machine& m) {
-  const auto is_unknown = [&](const auto& member) { return m.view.info(member.first) == nullptr; };
-  return m.now < m.started + time_to_meet &&
-         (!servers_to_meet(m).empty() || std::ranges::any_of(m.view.members(), is_unknown));
+bool Placing::is_meeting() const {
+  const auto is_unknown = [&](const auto& member) { return view_.info(member.first) == nullptr; };
+  return now_ < local_.started + time_to_meet &&
+         (!servers_to_meet().empty() || std::ranges::any_of(view_.members(), is_unknown));
 }
 
-void choose_shard(Machine& m, const std::vector<Group>& followers) {
-  auto& place = m.cutover->place;
-  const auto& engine = m.engine.report;
-  const auto* shard = followed_shard(m);
+void Placing::choose_shard(const std::vector<Group>& followers) {
+  auto place = following_.place();
+  const auto& engine = engine_;
+  const auto* shard = following_.followed_shard();
   place.is_reassigned = place.is_reassigned && shard != nullptr && !shard->continues(engine.history);
+  following_.set_place(place);
   if (place.is_reassigned) return;
-  shard = shard_of_data(m);
+  shard = shard_of_data();
   const auto is_followed_by_others = [&] {
     const auto* main = shard == nullptr ? nullptr : main_group(followers, shard->id);
-    return main != nullptr && main->shard != m.view.own_shard();
+    return main != nullptr && main->shard != local_.shard();
   };
-  const bool is_newcomer = is_follower(m) && m.only_member() && !has_data(engine) && !engine.sync_in_progress;
+  const bool is_newcomer =
+      following_.is_follower() && local_.only_member() && !has_data(engine) && !engine.sync_in_progress;
   // Keys that fit no shard may be the last copy of a primary that does not answer.
   const bool may_drop_keys =
-      engine.keys == 0 || std::ranges::all_of(topology(m)->shards, &source::Shard::answers);
-  if (is_newcomer && shard == nullptr && is_meeting(m)) return;
-  if (is_follower(m) && (shard == nullptr ? may_drop_keys : is_newcomer && is_followed_by_others()))
-    shard = shard_for_newcomer(m, followers);
+      engine.keys == 0 || std::ranges::all_of(following_.topology()->shards, &source::Shard::answers);
+  if (is_newcomer && shard == nullptr && is_meeting()) return;
+  if (following_.is_follower() && (shard == nullptr ? may_drop_keys : is_newcomer && is_followed_by_others()))
+    shard = shard_for_newcomer(followers);
   place.joins_group = is_newcomer && is_followed_by_others();
   if (shard != nullptr) place.source_id = shard->id;
+  following_.set_place(std::move(place));
 }
 
 // ---- which shard of this cluster it belongs to ----
 
 // Returns true while this server is needed for a shard that nobody follows.
-bool serve_as_spare(Machine& m, const std::vector<Group>& followers) {
-  auto& place = m.cutover->place;
-  const auto is_listed = [&](const auto& member) { return line_in_source(m, member.first) != nullptr; };
-  const auto assignments = assign_spares(followers, *topology(m));
-  const auto own = assignments.find(m.view.self());
-  if (own == assignments.end() || m.cutover->monitor.silence(m.now) || !unserved_slots(m).all() ||
-      std::ranges::any_of(m.view.members(), is_listed)) {
-    place.offered.clear();
+bool Placing::serve_as_spare(const std::vector<Group>& followers) {
+  const auto is_listed = [&](const auto& member) { return line_in_source(member.first) != nullptr; };
+  const auto assignments = assign_spares(followers, *following_.topology());
+  const auto own = assignments.find(local_.self());
+  if (own == assignments.end() || following_.monitor().silence(now_) || !unserved_slots(local_).all() ||
+      std::ranges::any_of(view_.members(), is_listed)) {
+    s_.offered.clear();
     return false;
   }
-  if (std::exchange(place.offered, own->second) != own->second) place.offered_since = m.now;
-  if (m.now < place.offered_since + vacancy_timeout || !may_move(m) || cutover_record(m) != nullptr)
+  if (std::exchange(s_.offered, own->second) != own->second) s_.offered_since = now_;
+  if (now_ < s_.offered_since + vacancy_timeout || !changes_.may_move() || cutover_record(local_) != nullptr)
     return true;
-  m.note(NoteLevel::notice,
-         "nobody follows " + topology(m)->with_id(own->second)->primary.text() +
-             ", and another server has a copy of this one's data: following that primary instead");
-  if (is_follower(m)) {
-    place.source_id = own->second;
-    place.is_reassigned = true;
+  out_.notice("nobody follows " + following_.topology()->with_id(own->second)->primary.text() +
+              ", and another server has a copy of this one's data: following that primary instead");
+  if (following_.is_follower()) {
+    following_.set_place({own->second, following_.place().joins_group, true});
   } else {
-    leave_by_itself(m);  // It is a newcomer then.
+    changes_.relocation.leave();  // It is a newcomer then.
   }
   return true;
 }
 
-std::optional<ShardId> shard_to_join(const Machine& m, const std::vector<Group>& followers) {
-  if (!m.settings.slots && m.owner_of(0)) return m.owner_of(0);
-  const auto followed = last_followed(m);
-  if (followed && (followed->slots & unserved_slots(m)).none())
-    return m.owner_of(runs(followed->slots).front().first);
+std::optional<ShardId> Placing::shard_to_join(const std::vector<Group>& followers) const {
+  if (settings_.policy().has_one_shard && local_.owner_of(0)) return local_.owner_of(0);
+  const auto followed = following_.last_followed();
+  if (followed && (followed->slots & unserved_slots(local_)).none())
+    return local_.owner_of(runs(followed->slots).front().first);
   // Without the source, the copies are kept apart until a forced cutover has chosen the newest.
-  const auto* shard = followed_shard(m);
-  if (shard == nullptr || !shard->answers || m.cutover->monitor.silence(m.now)) return std::nullopt;
-  const auto own = std::ranges::find(followers, m.view.self(), &Group::follower);
-  const bool is_ready = m.cutover->place.joins_group ||
+  const auto* shard = following_.followed_shard();
+  if (shard == nullptr || !shard->answers || following_.monitor().silence(now_)) return std::nullopt;
+  const auto own = std::ranges::find(followers, local_.self(), &Group::follower);
+  const bool is_ready = following_.place().joins_group ||
                         (own != followers.end() && own->has_copy && own->source_id == shard->id);
   const auto* main = main_group(followers, shard->id);
   return is_ready && main != nullptr ? std::optional(main->shard) : std::nullopt;
 }
 
-void join_shard(Machine& m, const std::vector<Group>& followers) {
+void Placing::join_shard(const std::vector<Group>& followers) {
   // Another follower may have copied the source that this one refuses.
-  if (!cluster_has_slots(m) && !why_source_is_refused(m).empty()) return;
-  const auto shard = shard_to_join(m, followers);
-  if (!shard || *shard == m.view.own_shard() || !may_move(m) || keeps_newer_copy(m, *shard)) return;
-  m.note(NoteLevel::notice, "this server has the data of " + m.name_of(*shard) + ": becoming its replica");
-  move_by_itself(m, *shard);
+  if (!local_.cluster_has_slots() && !safeguards_.why_source_is_refused().empty()) return;
+  const auto shard = shard_to_join(followers);
+  if (!shard || *shard == local_.shard() || !changes_.may_move() || safeguards_.keeps_newer_copy(*shard))
+    return;
+  out_.notice("this server has the data of " + local_.name_of(*shard) + ": becoming its replica");
+  changes_.relocation.join(*shard);
 }
 
 // Two followers may join each other's shard at the same moment, which leaves one of them behind without a primary.
-void leave_abandoned_shard(Machine& m) {
-  const auto& named = m.log.primaryship();
-  const bool is_abandoned = m.is_replica_role() && m.view.has_left(named->node) && !m.log.slots().owns_any();
-  if (!is_abandoned || m.copy.grade() != CopyGrade::none || m.cutover->monitor.silence(m.now) || !may_move(m))
+void Placing::leave_abandoned_shard() {
+  const auto& named = log_.primaryship();
+  const bool is_abandoned =
+      local_.is_replica_role() && view_.has_left(named->node) && !log_.slots().owns_any();
+  if (!is_abandoned || copy_.grade() != CopyGrade::none || following_.monitor().silence(now_) ||
+      !changes_.may_move())
     return;
-  m.note(NoteLevel::notice, "the follower of this shard has left it: looking for another place");
-  leave_by_itself(m);
+  out_.notice("the follower of this shard has left it: looking for another place");
+  changes_.relocation.leave();
 }
 
-void add_if_changed(const Machine& m, contract::Batch& batch, const std::string& key,
-                    std::optional<std::string> wanted) {
-  const auto* present = m.view.global().value(key);
-  if (present == nullptr ? wanted.has_value() : *present != wanted)
-    batch.push_back({key, std::move(wanted), m.view.global().revision(key)});
-}
-
-}  // namespace
-
-std::vector<Group> groups(const Machine& m) {
+std::vector<Group> Placing::groups() const {
   std::vector<Group> found;
-  if (topology(m) == nullptr) return found;
-  for (const auto& [id, member] : m.view.members()) {
-    if (auto group = group_of(m, member)) found.push_back(std::move(*group));
+  if (following_.topology() == nullptr) return found;
+  for (const auto& [id, member] : view_.members()) {
+    if (auto group = group_of(member)) found.push_back(std::move(*group));
   }
   // Release 95ba3dd knows no priorities, and all members have to make the same choice.
-  if (std::ranges::any_of(found, [&](const Group& group) { return !accepts_versions(m, group.follower); })) {
+  if (std::ranges::any_of(found,
+                          [&](const Group& group) { return !accepts_versions(local_, group.follower); })) {
     for (auto& group : found) group.preference = {};
   }
   return found;
 }
 
-void step_placing(Machine& m) {
-  auto& s = *m.cutover;
-  if (!m.engine.known || m.engine.report.loading || !m.every(check_interval, s.place.next_check)) return;
-  const auto followers = groups(m);
-  if (topology(m) != nullptr && !m.settings.arbiter) choose_shard(m, followers);
-  if (!s.takeover.machine.is_idle()) return;
+void Placing::step(bool has_new_topology) {
+  if (has_new_topology) s_.next_check = now_;
+  if (!local_.engine.is_known() || engine_.loading || !clock_.every(check_interval, s_.next_check)) return;
+  const auto followers = groups();
+  if (following_.topology() != nullptr && !settings_.arbiter) choose_shard(followers);
+  if (!machine_.is_idle()) return;
   // A replica loses its lease if its follower and it have ended up in different clusters.
-  const bool is_stranded = !m.leased() && m.is_replica_role() && !cluster_has_slots(m);
-  const bool may_meet =
-      (is_follower(m) || m.settings.arbiter || is_stranded) && (m.alone() || !s.is_complete);
-  if (auto others = may_meet ? servers_to_meet(m) : std::vector<Address>{}; !others.empty()) {
-    look_at(m, std::move(others));
-    if (m.alone()) return;
+  const bool is_stranded = !local_.leased() && local_.is_replica_role() && !local_.cluster_has_slots();
+  const bool may_meet = (following_.is_follower() || settings_.arbiter || is_stranded) &&
+                        (local_.alone() || !following_.is_complete());
+  if (auto others = may_meet ? servers_to_meet() : std::vector<Address>{}; !others.empty()) {
+    newcomer_.look_at(std::move(others));
+    if (local_.alone()) return;
   }
-  if (topology(m) != nullptr && serve_as_spare(m, followers)) return;
-  if (is_follower(m)) return join_shard(m, followers);
-  if (topology(m) != nullptr) leave_abandoned_shard(m);
+  if (following_.topology() != nullptr && serve_as_spare(followers)) return;
+  if (following_.is_follower()) return join_shard(followers);
+  if (following_.topology() != nullptr) leave_abandoned_shard();
 }
 
-void publish_place(Machine& m) {
-  auto& s = *m.cutover;
-  if (!next_may_go(m, s.place.gossip)) return;
+void Placing::publish() {
+  if (!operations_.may_follow(s_.gossip)) return;
   contract::Batch batch;
   // Only a recent copy counts, so that no follower becomes the replica of one with older data.
   constexpr Duration longest_lag = seconds(5);
-  const auto age = lag(m, m.now);
-  const bool has_copy = age && *age < longest_lag && !s.place.is_reassigned;
-  const auto primary = s.takeover.machine.is_idle()
-                           ? primary_to_follow(m)
-                           : std::optional(s.takeover.machine.record().source.primary);
+  const auto age = following_.lag(now_);
+  const bool has_copy = age && *age < longest_lag && !following_.place().is_reassigned;
+  const auto primary =
+      machine_.is_idle() ? following_.primary_to_follow() : std::optional(machine_.record().source.primary);
   // Nobody should join a follower that is leaving its shard.
-  add_if_changed(m, batch, follower_key(m.view.self()),
-                 primary && !a_node_moves(m)
-                     ? std::optional(primary->text().append(has_copy ? "" : no_copy_suffix))
-                     : std::nullopt);
-  if (!m.settings.slots) {  // The Sentinel port knows only gossip.
-    const bool follows = topology(m) != nullptr && !s.was_ended && !(s.is_complete && cluster_has_slots(m));
-    const auto* source = follows ? &topology(m)->shards.front().primary : nullptr;
-    add_if_changed(m, batch, "node:" + m.view.self().hex() + ":outside",
-                   follows ? std::optional(source->host + " " + std::to_string(source->port)) : std::nullopt);
+  local_.add_if_changed(batch, follower_key(local_.self()),
+                        primary && !operations_.is_moving_node()
+                            ? std::optional(primary->text().append(has_copy ? "" : no_copy_suffix))
+                            : std::nullopt);
+  if (!settings_.policy().presents_cluster) {  // The Sentinel port knows only gossip.
+    const bool follows = following_.topology() != nullptr && !following_.was_ended() &&
+                         !(following_.is_complete() && local_.cluster_has_slots());
+    const auto* source = follows ? &following_.topology()->shards.front().primary : nullptr;
+    local_.add_if_changed(
+        batch, "node:" + local_.self().hex() + ":outside",
+        follows ? std::optional(source->host + " " + std::to_string(source->port)) : std::nullopt);
   }
-  if (!batch.empty()) s.place.gossip = write_gossip(m, contract::Scope::global, std::move(batch));
+  if (!batch.empty()) s_.gossip = operations_.write_gossip(std::move(batch));
 }
 
 }  // namespace vswim::core::cutover

@@ -1,10 +1,7 @@
 #include "core/cutover/readiness.hpp"
 
-#include <algorithm>
-
-#include "core/cutover/state.hpp"
+#include "core/protocol/json.hpp"
 #include "core/routing/endpoints.hpp"
-#include "core/status/json.hpp"
 
 namespace vswim::core::cutover {
 
@@ -12,21 +9,19 @@ namespace {
 
 constexpr std::uint64_t most_bytes_behind =
     1'000'000;  // Catching up with more would take longer than clients may wait.
-constexpr std::size_t ranges_shown = 8;
-
 constexpr const char* risk_of_force =
     "SWIM.FOLLOW TAKEOVER FORCE would serve the copy that is here. Writes that have not arrived are lost "
     "then. If the other "
     "cluster is still running, both take writes until this one reaches and fences it, and those of the other "
     "one are lost too";
 
-std::string member_address(const Machine& m, const NodeId& node) {
-  const auto name = m.name_of(node);
+std::string member_address(const LocalNode& local, const NodeId& node) {
+  const auto name = local.name_of(node);
   return name.substr(0, name.find(' '));
 }
 
 // Adds a row for this primary, and whatever its followers have reported against a cutover.
-void add_row(const Machine& m, const Reports& reports, Readiness::Row row, Readiness& result) {
+void add_row(const LocalNode& local, const Reports& reports, Readiness::Row row, Readiness& result) {
   for (const auto& [node, report] : reports) {
     if (report.primary != row.primary) continue;
     if (!row.follower.empty())
@@ -36,7 +31,7 @@ void add_row(const Machine& m, const Reports& reports, Readiness::Row row, Readi
       if (!text.empty()) result.missing.push_back(text);
     }
     if (!row.is_linked)
-      row = {row.slots,        row.primary,         member_address(m, node),
+      row = {row.slots,        row.primary,         member_address(local, node),
              report.is_linked, report.bytes_behind, report.lag};
   }
   const auto name = row.primary + " (slots " + row.slots + ")";
@@ -52,11 +47,12 @@ void add_row(const Machine& m, const Reports& reports, Readiness::Row row, Readi
   result.rows.push_back(std::move(row));
 }
 
-void add_shard(const Machine& m, const Reports& reports, const source::Shard& shard, Readiness& result) {
-  const auto primary = shard.primary.text(), slots = slots_text(shard.slots, ranges_shown);
-  if (auto reason = why_source_is_unreadable(m, shard); !reason.empty())
+void add_shard(const LocalNode& local, const Reports& reports, const source::Shard& shard,
+               Readiness& result) {
+  const auto primary = shard.primary.text(), slots = slots_text(shard.slots);
+  if (auto reason = why_source_is_unreadable(local, shard); !reason.empty())
     result.missing.push_back(std::move(reason));
-  add_row(m, reports, {slots, primary}, result);
+  add_row(local, reports, {slots, primary}, result);
   if (!shard.answers) result.missing.push_back(primary + " (slots " + slots + ") does not answer");
   if (shard.is_migrating)
     result.missing.push_back(primary + " (slots " + slots +
@@ -64,7 +60,7 @@ void add_shard(const Machine& m, const Reports& reports, const source::Shard& sh
 }
 
 // Replicas with the module lose the slots together with their primary. A restarted replica stays listed for cluster-node-timeout.
-void add_native_replicas(const Machine& m, const source::Topology& source, Readiness& result) {
+void add_native_replicas(const LocalNode& local, const source::Topology& source, Readiness& result) {
   std::vector<std::string> replicas;
   for (const auto& replica : source.native_replicas) replicas.push_back(replica.text());
   for (const auto& node : source.nodes) {
@@ -72,21 +68,23 @@ void add_native_replicas(const Machine& m, const source::Topology& source, Readi
   }
   for (const auto& replica : replicas) {
     const auto is_at = [&](const auto& member) {
-      return endpoint_of(m.view, m.settings, member.first).is_at(replica);
+      return endpoint_of(local.view, local.settings, member.first).is_at(replica);
     };
-    if (std::ranges::none_of(m.view.members(), is_at))
+    if (std::ranges::none_of(local.view.members(), is_at))
       result.missing.push_back(
           replica + " is a replica there still, and could become primary: restart it with this module");
   }
 }
 
-void add_source(const Machine& m, const Reports& reports, const source::Topology& source, Readiness& result) {
-  if (source.runs_module && !source_is_this_cluster(m))
+}  // namespace
+
+void Assessor::add_source(const Reports& reports, const source::Topology& source, Readiness& result) const {
+  if (source.runs_module && !following_.source_is_this_cluster())
     result.notes.emplace_back(
         "that cluster runs this module, too. It is followed and not joined, because it has another "
         "swim.follow or swim.cluster-name");
   for (const auto& node : source.nodes) {
-    if (source.runs_module && !node.is_alive && !source_is_this_cluster(m))
+    if (source.runs_module && !node.is_alive && !following_.source_is_this_cluster())
       result.notes.push_back(
           node.address +
           " is down, and will not learn of a takeover. If it returns without the rest of its shard, CLUSTER "
@@ -95,55 +93,50 @@ void add_source(const Machine& m, const Reports& reports, const source::Topology
   if (result.silence != Duration{})
     result.missing.push_back("the cluster that is followed has not answered for " +
                              std::to_string(result.silence.ms() / 1'000) + " s");
-  if (!m.settings.slots && source.shards.size() > 1)
+  if (settings_.policy().has_one_shard && source.shards.size() > 1)
     result.missing.emplace_back("a set (swim.slots no) has one shard, and that cluster has more");
-  const SlotSet unserved = unserved_slots(m);
+  const SlotSet unserved = unserved_slots(local_);
   SlotSet unowned = unserved;
   for (const auto& shard : source.shards) {
     unowned &= ~shard.slots;
-    if ((shard.slots & unserved).any()) add_shard(m, reports, shard, result);
+    if ((shard.slots & unserved).any()) add_shard(local_, reports, shard, result);
   }
-  if (unowned.any())
-    result.missing.push_back("slots " + slots_text(unowned, ranges_shown) + " have no owner there");
+  if (unowned.any()) result.missing.push_back("slots " + slots_text(unowned) + " have no owner there");
   if (source.sentinels > 0)
     result.missing.push_back("Sentinels watch " + source.shards.front().primary.text() + " still (" +
                              std::to_string(source.sentinels) +
                              "), and would go on sending clients there: stop them");
-  add_native_replicas(m, source, result);
+  add_native_replicas(local_, source, result);
 }
 
-}  // namespace
-
-Readiness assess(const Machine& m, const Reports& reports) {
-  const auto& monitor = m.cutover->monitor;
+Readiness Assessor::assess(const Reports& reports) const {
+  const auto& monitor = following_.monitor();
   Readiness result;
-  result.is_complete = m.cutover->is_complete;
-  result.silence = monitor.silence(m.now).value_or(Duration{});
+  result.is_complete = following_.is_complete();
+  result.silence = monitor.silence(now_).value_or(Duration{});
   for (const auto& [node, report] : reports) {
     if (report.may_lack_writes) result.notes.push_back(report.loss);
     if (result.is_complete && report.reached != Stage::complete) continue;
-    for (const auto& note : report.notes) result.notes.push_back(member_address(m, node) + ": " + note);
+    for (const auto& note : report.notes) result.notes.push_back(member_address(local_, node) + ": " + note);
   }
-  if (result.is_complete && m.settings.slots && unserved_slots(m).all()) {
+  if (result.is_complete && settings_.policy().can_be_demoted && unserved_slots(local_).all()) {
     result.is_complete = false;
     result.missing.emplace_back("this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE");
   }
-  if (m.cutover->is_complete) return result;
-  if (may_list_former_slots(m))
+  if (following_.is_complete()) return result;
+  if (following_.may_list_former_slots())
     result.missing.emplace_back("this server has just started, and still lists the slots that it had before");
-  if (const auto* source = topology(m)) {
-    add_source(m, reports, *source, result);
+  if (const auto* source = following_.topology()) {
+    add_source(reports, *source, result);
   } else {
     result.missing.push_back("no server of swim.follow tells its cluster" +
                              (monitor.last_error().empty() ? "" : " (" + monitor.last_error() + ")"));
     for (const auto& [node, report] : reports) {
       if (!report.primary.empty())
-        result.rows.push_back(
-            {slots_text(report.slots, ranges_shown), report.primary, member_address(m, node)});
+        result.rows.push_back({slots_text(report.slots), report.primary, member_address(local_, node)});
     }
   }
-  if (const auto state = standby(m); state && !state->source_answers)
-    result.notes.emplace_back(risk_of_force);
+  if (const auto state = standby(); state && !state->source_answers) result.notes.emplace_back(risk_of_force);
   return result;
 }
 
@@ -176,6 +169,23 @@ std::string readiness_json(const Readiness& readiness) {
   json.text("state", readiness.is_complete ? "here" : readiness.missing.empty() ? "ready" : "not-ready");
   json.raw("missing", array_of(readiness.missing, quoted)).raw("notes", array_of(readiness.notes, quoted));
   return json.raw("shards", array_of(readiness.rows, row_json)).done();
+}
+
+std::optional<Standby> Assessor::standby() const {
+  const auto* source = following_.topology();
+  if (following_.followed_text().empty() || following_.source_is_this_cluster() ||
+      (source == nullptr && table_.policy.has_one_shard && !following_.last_followed()))
+    return std::nullopt;
+  if (source == nullptr) return Standby{};
+  Standby result{
+      !following_.monitor().silence(now_) && std::ranges::all_of(source->shards, &source::Shard::answers),
+      {}};
+  const auto followers = placing_.groups();
+  for (const auto& shard : source->shards) {
+    if (main_group(followers, shard.id) == nullptr) result.unfollowed |= shard.slots;
+  }
+  result.unfollowed &= unserved_slots(local_);
+  return result;
 }
 
 }  // namespace vswim::core::cutover

@@ -1,13 +1,7 @@
 // What SWIM.FOLLOW reports: whether a cutover would succeed now, what it still needs, and which server follows which primary.
 #pragma once
 
-#include <cstdint>
-#include <optional>
-#include <string>
-#include <vector>
-
-#include "base/time.hpp"
-#include "core/cutover/cutover.hpp"
+#include "core/cutover/placing.hpp"
 #include "core/cutover/successors.hpp"
 
 namespace vswim::core::cutover {
@@ -27,7 +21,25 @@ struct Readiness {
   std::vector<Row> rows;
 };
 
-Readiness assess(const Machine& m, const Reports& reports);
+struct Standby {
+  bool source_answers = false;
+  SlotSet unfollowed;  // No server here copies these slots.
+};
+
+class Assessor : Component {
+ public:
+  Assessor(Services& services, const Following& following, const Placing& placing)
+      : Component(services), following_(following), placing_(placing) {}
+  Readiness assess(const Reports& reports) const;
+  std::optional<Standby> standby() const;  // There is none unless this cluster follows another one.
+
+ private:
+  void add_source(const Reports& reports, const source::Topology& source, Readiness& result) const;
+
+  const Following& following_;
+  const Placing& placing_;
+};
+
 std::string readiness_text(const Readiness& readiness);
 std::string readiness_json(const Readiness& readiness);
 

@@ -1,5 +1,5 @@
 // Where clients are sent for the slots that the source still serves.
-#include "core/cutover/state.hpp"
+#include "core/cutover/following.hpp"
 
 namespace vswim::core::cutover {
 
@@ -21,12 +21,11 @@ Route route_to(const source::Shard& shard, const OutsidePorts& ports) {
 
 }  // namespace
 
-std::shared_ptr<const OutsideRoutes> routes(const Machine& m) {
-  const auto* source = topology(m);
-  if (source == nullptr || m.cutover->was_ended || !awaits_slots(m) || source_is_this_cluster(m))
-    return nullptr;
-  const auto& engine = m.engine.report;
-  const auto& place = m.cutover->place;
+std::shared_ptr<const OutsideRoutes> Following::routes() const {
+  const auto* source = topology();
+  if (source == nullptr || s_.was_ended || !awaits_slots() || source_is_this_cluster()) return nullptr;
+  const auto& engine = engine_;
+  const auto& place = s_.place;
   const bool has_copy = engine.is_replica && !engine.loading && !engine.sync_in_progress &&
                         !place.joins_group && !place.is_reassigned;
   auto result = std::make_shared<OutsideRoutes>();

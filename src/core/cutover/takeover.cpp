@@ -1,10 +1,7 @@
-// Runs this shard's part of a cutover (shard_cutover.hpp), and reports on it to the coordinator.
-#include <algorithm>
-#include <utility>
+#include "core/cutover/takeover.hpp"
 
-#include "core/cutover/state.hpp"
-#include "core/protocol/reply.hpp"
-#include "core/slots/slot_batch.hpp"
+#include "core/node/slot_batch.hpp"
+#include "core/node/source_records.hpp"
 
 namespace vswim::core::cutover {
 
@@ -12,28 +9,53 @@ namespace {
 
 using Write = ShardCutover::Write;
 
-constexpr std::size_t ranges_named = 8;
+// An append-only file has no position in the stream, but the module may have recorded one.
+DataVersion position_of_copy(const LocalNode& local) {
+  const auto& engine = local.engine.report;
+  const DataVersion recorded = local.copy.version();
+  const bool has_position = local.copy.is_current() || engine.offset > 0 || recorded.known();
+  if (engine.loading || engine.sync_in_progress || !has_position) return {};
+  return recorded.offset > engine.offset ? source::stream_position(recorded.history, recorded.offset)
+                                         : source::stream_position(engine.history, engine.offset);
+}
+
+// The old primary may have been restarted with the module, and have joined this cluster.
+bool is_from_member(const LocalNode& local, const ServerResponse& response) {
+  return std::ranges::any_of(response.replies, [&](const Reply& reply) {
+    const auto id = source::module_node_id(reply_text(reply));
+    return id && local.view.member(*id) != nullptr;
+  });
+}
+
+// Slots that another shard of this cluster has by now are not taken from it.
+contract::Batch claim_of(const LocalNode& local, SlotSet slots) {
+  for (const Slot slot : slot_list(slots))
+    slots[slot] = local.owner_of(slot).value_or(local.shard()) == local.shard();
+  return claim_batch(local, slots);
+}
+
+}  // namespace
 
 // ---- reports ----
 
-std::string loss_text(const Machine& m) {
-  const auto& [primary, slots] = m.cutover->takeover.machine.record().source;
-  const auto& engine = m.engine.report;
-  auto text = "writes to slots " + slots_text(slots, ranges_named) + " may be missing: those that " +
-              primary.text() + " acknowledged behind offset " + std::to_string(engine.offset);
-  if (const auto age = lag(m, m.now)) {
+std::string Takeover::loss_text() const {
+  const auto& [primary, slots] = machine_.record().source;
+  const auto& engine = engine_;
+  auto text = "writes to slots " + slots_text(slots) + " may be missing: those that " + primary.text() +
+              " acknowledged behind offset " + std::to_string(engine.offset);
+  if (const auto age = uses_.following.lag(now_)) {
     text += ", within the last " + std::to_string(age->ms()) + " ms";
-  } else if (!m.copy.is_current()) {
+  } else if (!copy_.is_current()) {
     text += "; its follower has had no link to it since it was started";
   }
   return slots.all() ? text : text + ". Slots that moved to it in that time may lack older keys too";
 }
 
-std::string error_of_copy(const Machine& m, const std::string& primary) {
+std::string Takeover::error_of_copy(const std::string& primary) const {
   // The coordinator reads this again while writes are paused, so no such key can slip in.
-  if (m.engine.report.uses_other_databases)
+  if (engine_.uses_other_databases)
     return primary + " has keys outside database 0, which this cluster cannot serve: move or delete them";
-  if (has_rejected_writes(m))
+  if (uses_.safeguards.has_rejected_writes())
     return "the follower of " + primary +
            " could not apply some of its writes. Its log names the commands: load the modules that provide "
            "them, delete its dump, "
@@ -41,241 +63,209 @@ std::string error_of_copy(const Machine& m, const std::string& primary) {
   return "";
 }
 
-bool is_linked(const EngineReport& engine) {
-  return engine.is_replica && engine.link_up && !engine.sync_in_progress;
-}
-
-// An append-only file has no position in the stream, but the module may have recorded one.
-DataVersion position_of_copy(const Machine& m) {
-  const auto& engine = m.engine.report;
-  const DataVersion recorded = m.copy.version();
-  const bool has_position = m.copy.is_current() || engine.offset > 0 || recorded.known();
-  if (engine.loading || engine.sync_in_progress || !has_position) return {};
-  return recorded.offset > engine.offset ? source::stream_position(recorded.history, recorded.offset)
-                                         : source::stream_position(engine.history, engine.offset);
-}
-
-CopyKind kind_of_copy(const Machine& m) {
-  const auto& engine = m.engine.report;
-  const bool is_whole = m.copy.is_current() || m.copy.is_behind() || m.copy.is_as_loaded();
-  if (engine.keys == 0) return is_whole && position_of_copy(m).known() ? CopyKind::ordinary : CopyKind::none;
-  if (!refused_history(m).empty() && !m.cutover->safeguards.accepts_source) return CopyKind::withheld;
+CopyKind Takeover::kind_of_copy() const {
+  const auto& engine = engine_;
+  const bool is_whole = copy_.is_current() || copy_.is_behind() || copy_.is_as_loaded();
+  if (engine.keys == 0)
+    return is_whole && position_of_copy(local_).known() ? CopyKind::ordinary : CopyKind::none;
+  if (uses_.safeguards.withholds_copy()) return CopyKind::withheld;
   const bool is_native_file =
-      engine.loaded_append_only && m.copy.is_as_loaded() && !position_of_copy(m).known();
+      engine.loaded_append_only && copy_.is_as_loaded() && !position_of_copy(local_).known();
   return is_native_file ? CopyKind::append_only : CopyKind::ordinary;
 }
 
-void add_follower_state(const Machine& m, const FollowedShard& followed, Report& report) {
-  const auto& s = *m.cutover;
+void Takeover::add_follower_state(const FollowedShard& followed, Report& report) const {
   report.primary = followed.primary.text();
-  report.is_linked = is_linked(m.engine.report);
-  report.lag = lag(m, m.now);
-  if (s.takeover.machine.is_idle()) {
-    const auto refusal = why_source_is_refused(m);
-    report.loss = refusal.empty() ? configuration_obstacle(m) : refusal;
+  report.is_linked = engine_.is_linked();
+  report.lag = uses_.following.lag(now_);
+  if (machine_.is_idle()) {
+    const auto refusal = uses_.safeguards.why_source_is_refused();
+    report.loss = refusal.empty() ? uses_.configuration.obstacle() : refusal;
     // Without that record it could not take over after a restart.
     if (report.loss.empty() && report.is_linked &&
-        (source_record(m) == nullptr || !source_record(m)->followed))
+        (source_record(local_) == nullptr || !source_record(local_)->followed))
       report.loss =
           "the follower of " + report.primary + " has not yet recorded its source in its shard's log";
   }
-  if (report.error.empty() && (report.loss.empty() || has_rejected_writes(m)))
-    report.error = error_of_copy(m, report.primary);
-  if (const auto* shard = followed_shard(m); shard != nullptr && shard->offset > m.engine.report.offset)
-    report.bytes_behind = shard->offset - m.engine.report.offset;
+  if (report.error.empty() && (report.loss.empty() || uses_.safeguards.has_rejected_writes()))
+    report.error = error_of_copy(report.primary);
+  if (const auto* shard = uses_.following.followed_shard();
+      shard != nullptr && shard->offset > engine_.offset)
+    report.bytes_behind = shard->offset - engine_.offset;
 }
 
-Report own_report(const Machine& m, std::uint64_t id, bool with_slots) {
-  const auto& s = *m.cutover;
-  const auto& machine = s.takeover.machine;
-  Report report{id, s.shard_has_had_slots ? Stage::complete : machine.reached()};
-  report.may_lack_writes = !s.takeover.loss.empty();
-  report.loss = s.takeover.loss;
-  report.notes = s.shard_has_had_slots ? fence_warnings(m) : configuration_remarks(m);
-  if (!machine.is_idle()) report.error = machine.error();
-  if (machine.is_idle() && !m.leased() && m.engine.report.keys > 0 && !s.shard_has_had_slots)
-    report.error = "the shard of " + m.name_of(m.view.self()) +
+Report Takeover::own_report(std::uint64_t id, bool with_slots) const {
+  Report report{id, uses_.following.shard_has_had_slots() ? Stage::complete : machine_.reached()};
+  report.may_lack_writes = !s_.loss.empty();
+  report.loss = s_.loss;
+  report.notes =
+      uses_.following.shard_has_had_slots() ? uses_.fencing.warnings() : uses_.configuration.remarks();
+  if (!machine_.is_idle()) report.error = machine_.error();
+  if (machine_.is_idle() && !local_.leased() && engine_.keys > 0 && !uses_.following.shard_has_had_slots())
+    report.error = "the shard of " + local_.name_of(local_.self()) +
                    " has no majority. If that lasts, start its other servers, or run CLUSTER FAILOVER "
                    "TAKEOVER at this one";
-  if (m.is_replica_role() && !s.shard_has_had_slots) {
-    report.follower = m.log.primaryship()->node;
-    report.version = position_of_copy(m);
-    report.key_count = m.engine.report.keys;
+  if (local_.is_replica_role() && !uses_.following.shard_has_had_slots()) {
+    report.follower = log_.primaryship()->node;
+    report.version = position_of_copy(local_);
+    report.key_count = engine_.keys;
   }
-  if (!is_follower(m) || source_is_this_cluster(m) || s.place.joins_group) return report;
-  const auto followed = machine.is_idle() ? last_followed(m) : machine.record().source;
-  if (followed) add_follower_state(m, *followed, report);
-  if (s.place.is_reassigned) return report;
-  report.version = position_of_copy(m);
-  report.copy = kind_of_copy(m);
-  report.key_count = m.engine.report.keys;
+  if (!uses_.following.is_follower() || uses_.following.source_is_this_cluster() ||
+      uses_.following.place().joins_group)
+    return report;
+  const auto followed = machine_.is_idle() ? uses_.following.last_followed() : machine_.record().source;
+  if (followed) add_follower_state(*followed, report);
+  if (uses_.following.place().is_reassigned) return report;
+  report.version = position_of_copy(local_);
+  report.copy = kind_of_copy();
+  report.key_count = engine_.keys;
   if (followed && with_slots) report.slots = followed->slots;
-  if (with_slots) report.with_keys = with_keys(m, SlotSet().set());
+  if (with_slots) report.with_keys = with_keys(local_, SlotSet().set());
   return report;
-}
-
-void report_progress(Machine& m) {
-  auto& s = *m.cutover;
-  auto& coordinator = s.takeover.coordinator;
-  const Stage reached = s.shard_has_had_slots ? Stage::complete : s.takeover.machine.reached();
-  if (coordinator && std::exchange(coordinator->told, reached) != reached)
-    send_message(m, coordinator->node, own_report(m, coordinator->request_id, false));
 }
 
 // ---- the machine's requests and writes ----
 
-// The old primary may have been restarted with the module, and have joined this cluster.
-bool is_from_member(const Machine& m, const ServerResponse& response) {
-  return std::ranges::any_of(response.replies, [&](const Reply& reply) {
-    const auto id = source::module_node_id(reply_text(reply));
-    return id && m.view.member(*id) != nullptr;
-  });
+void Takeover::send_to_source(ServerCommands commands) {
+  uses_.client.send(s_.requester,
+                    {.to = machine_.record().source.primary,
+                     .commands = std::move(commands),
+                     .lane = ServerRequest::Lane::cutover},
+                    [this](const ServerResponse& response) {
+                      const ServerResponse gone{response.id, {}, "it runs this module by now", true};
+                      machine_.on_response(is_from_member(local_, response) ? gone : response);
+                    });
 }
 
-void send_to_source(Machine& m, ServerCommands commands) {
-  auto& s = m.cutover->takeover;
-  send(m, s.requester,
-       {.to = s.machine.record().source.primary,
-        .commands = std::move(commands),
-        .lane = ServerRequest::Lane::cutover},
-       [](Machine& machine, const ServerResponse& response) {
-         const ServerResponse gone{response.id, {}, "it runs this module by now", true};
-         machine.cutover->takeover.machine.on_response(is_from_member(machine, response) ? gone : response);
-       });
+void Takeover::on_claimed() {
+  const auto& [primary, slots] = machine_.record().source;
+  out_.notice("slots " + slots_text(slots) + " have come here from " + primary.text());
+  if (!s_.loss.empty()) out_.warn(s_.loss);
+  uses_.rights.expect_promotion();
+  out_.invalidate_routing();
 }
 
-// Slots that another shard of this cluster has by now are not taken from it.
-contract::Batch claim_of(const Machine& m, SlotSet slots) {
-  for (const Slot slot : slot_list(slots))
-    slots[slot] = m.owner_of(slot).value_or(m.view.own_shard()) == m.view.own_shard();
-  return claim_batch(m, slots);
-}
-
-void on_claimed(Machine& m) {
-  const auto& s = m.cutover->takeover;
-  const auto& [primary, slots] = s.machine.record().source;
-  m.note(NoteLevel::notice,
-         "slots " + slots_text(slots, ranges_named) + " have come here from " + primary.text());
-  if (!s.loss.empty()) m.note(NoteLevel::warning, s.loss);
-  expect_promotion(m);
-  m.dirty = true;
-}
-
-void write_to_log(Machine& m, Write what) {
-  auto& s = m.cutover->takeover;
-  const auto& record = s.machine.record();
+void Takeover::write_to_log(ShardCutover::Write what) {
+  const auto& record = machine_.record();
   contract::Batch batch;
   if (what == Write::record_and_slots) {
-    batch = claim_of(m, record.source.slots);
-    if (s.machine.may_lack_writes() && s.loss.empty()) s.loss = loss_text(m);
+    batch = claim_of(local_, record.source.slots);
+    if (machine_.may_lack_writes() && s_.loss.empty()) s_.loss = loss_text();
     SourceRecord remaining{.has_served = true};
     // A new log does not know the generation of the source, and a guess could be too low.
-    if (source_record(m) != nullptr) remaining.generation = generation(m) + 1;
-    if (s.machine.leaves_source_unfenced()) {
+    if (source_record(local_) != nullptr) remaining.generation = generation(local_) + 1;
+    if (machine_.leaves_source_unfenced()) {
       remaining.followed = record.source;
-      remaining.servers = m.cutover->demoted_to;
-      remaining.unfenced = servers_of_source(m);
+      remaining.servers = uses_.following.demoted_to();
+      remaining.unfenced = uses_.following.servers_of_source();
     }
-    batch.push_back(record_write(m, SourceRecord::key, record_text(remaining)));
+    batch.push_back(local_.log_write(SourceRecord::key, record_text(remaining)));
   }
-  if (what == Write::erase_record && cutover_record(m) == nullptr) {
-    m.wake_at(m.now);
-    return s.machine.on_written(true);
+  if (what == Write::erase_record && cutover_record(local_) == nullptr) {
+    clock_.wake_at(now_);
+    return machine_.on_written(true);
   }
-  batch.push_back(
-      record_write(m, CutoverRecord::key,
-                   what == Write::erase_record ? std::nullopt : std::optional(record_text(record))));
-  s.write = write_log(m, std::move(batch), [what](Machine& machine, const contract::Completed& done) {
-    if (machine.cutover->takeover.write != done.ticket) return;
-    const bool committed = done.outcome == contract::Outcome::ok;
-    machine.cutover->takeover.machine.on_written(committed);
-    if (committed && what == Write::record_and_slots) on_claimed(machine);
+  batch.push_back(local_.log_write(
+      CutoverRecord::key, what == Write::erase_record ? std::nullopt : std::optional(record_text(record))));
+  s_.write = operations_.write_log(std::move(batch), [what, this](const contract::Completed& done) {
+    if (s_.write != done.ticket) return;
+    const bool committed = succeeded(done);
+    machine_.on_written(committed);
+    if (committed && what == Write::record_and_slots) on_claimed();
   });
 }
 
 // ---- its inputs ----
 
-bool source_answers_for(const Machine& m, const SlotSet& slots, const ServerAddress& except = {}) {
-  return topology(m) != nullptr && std::ranges::any_of(topology(m)->shards, [&](const source::Shard& shard) {
+bool Takeover::source_answers_for(const SlotSet& slots, const ServerAddress& except) const {
+  return uses_.following.topology() != nullptr &&
+         std::ranges::any_of(uses_.following.topology()->shards, [&](const source::Shard& shard) {
            return shard.answers && shard.primary != except && (shard.slots & slots).any();
          });
 }
 
 // Once another shard has taken its slots from the source, the cutover cannot be undone. But if the source serves those slots too,
 // it is the source that has taken over from this cluster.
-void complete_with_others(Machine& m) {
+void Takeover::complete_with_others() {
   constexpr Duration attempt_interval = seconds(1);
-  auto& s = m.cutover->takeover;
-  const auto* shard = followed_shard(m);
-  if (!primary_to_follow(m) || shard == nullptr || !cluster_has_slots(m) ||
-      !m.every(attempt_interval, s.next_own_attempt))
+  const auto* shard = uses_.following.followed_shard();
+  if (!uses_.following.primary_to_follow() || shard == nullptr || !local_.cluster_has_slots() ||
+      !clock_.every(attempt_interval, s_.next_own_attempt))
     return;
-  const SlotSet unserved = unserved_slots(m);
-  if (unserved.all() || (shard->slots & unserved).none() || source_answers_for(m, ~unserved)) return;
-  if (!m.engine.report.link_up || has_rejected_writes(m)) return;
-  if (s.machine.is_idle())
-    m.note(NoteLevel::notice,
-           "others have their slots here by now: taking those of " + shard->primary.text());
-  s.machine.advance_to(Stage::complete, {shard->primary, shard->slots});
+  const SlotSet unserved = unserved_slots(local_);
+  if (unserved.all() || (shard->slots & unserved).none() || source_answers_for(~unserved)) return;
+  if (!engine_.link_up || uses_.safeguards.has_rejected_writes()) return;
+  if (machine_.is_idle())
+    out_.notice("others have their slots here by now: taking those of " + shard->primary.text());
+  machine_.advance_to(Stage::complete, {shard->primary, shard->slots});
 }
 
-ShardCutover::Input input_of(const Machine& m) {
-  const auto& engine = m.engine.report;
-  const auto& machine = m.cutover->takeover.machine;
-  const auto& [primary, slots] = machine.record().source;
-  return {.now = m.now,
+ShardCutover::Input Takeover::input_of() const {
+  const auto& engine = engine_;
+  const auto& [primary, slots] = machine_.record().source;
+  return {.now = now_,
           .copy = source::stream_position(engine.history, engine.offset),
-          .is_linked = is_linked(engine),
-          .logged = cutover_record(m),
-          .log_has_slots = cutover_record(m) != nullptr && m.log.slots().owns_any(),
-          .serves = m.primary_here,
-          .source_failed_over = !machine.is_idle() && source_answers_for(m, slots, primary),
-          .cluster_has_slots = !machine.is_idle() && !unserved_slots(m).all(),
+          .is_linked = engine.is_linked(),
+          .logged = cutover_record(local_),
+          .log_has_slots = cutover_record(local_) != nullptr && log_.slots().owns_any(),
+          .serves = local_.primary_here,
+          .source_failed_over = !machine_.is_idle() && source_answers_for(slots, primary),
+          .cluster_has_slots = !machine_.is_idle() && !unserved_slots(local_).all(),
           .is_syncing = engine.sync_in_progress};
 }
 
-void obey(Machine& m, const Request& request) {
-  auto& machine = m.cutover->takeover.machine;
-  if (request.abort) return machine.abort();
+void Takeover::obey(const Request& request) {
+  if (request.abort) return machine_.abort();
   if (request.goal == Stage::none ||
-      (machine.is_idle() && (!is_follower(m) || has_final_copy(m) || source_is_this_cluster(m))))
+      (machine_.is_idle() && (!uses_.following.is_follower() || machine_.has_final_copy() ||
+                              uses_.following.source_is_this_cluster())))
     return;
   const auto assignment =
       request.assignment && request.assignment->slots.any() ? request.assignment : std::nullopt;
-  auto followed = machine.is_idle() ? last_followed(m) : machine.record().source;
+  auto followed = machine_.is_idle() ? uses_.following.last_followed() : machine_.record().source;
   if (!followed) followed = assignment;
   if (!followed) return;
-  if (request.force) return machine.force(*followed, assignment.value_or(*followed).slots);
-  machine.advance_to(request.goal, *followed);
+  if (request.force) return machine_.force(*followed, assignment.value_or(*followed).slots);
+  machine_.advance_to(request.goal, *followed);
 }
 
-}  // namespace
-
-void step_takeover(Machine& m) {
-  auto& s = m.cutover->takeover;
-  if (!leads_shard(m)) {  // Whoever is named next finds the record in the log.
-    if (!s.machine.is_idle()) s = {};
-    return;
+std::optional<std::pair<NodeId, Report>> Takeover::step() {
+  if (!uses_.following.leads_shard()) {  // Whoever is named next finds the record in the log.
+    if (!machine_.is_idle()) reset();
+    return std::nullopt;
   }
-  if (!next_may_go(m, s.write) || in_flight(m, m.cutover->record_write)) return;
-  complete_with_others(m);
-  auto out = s.machine.step(input_of(m));
+  if (!operations_.may_follow(s_.write) || uses_.recorder.is_writing()) return std::nullopt;
+  complete_with_others();
+  auto out = machine_.step(input_of());
   if (out.has_paused)
-    m.note(NoteLevel::notice,
-           "writes are paused at " + s.machine.record().source.primary.text() + ", and all of it is here");
-  if (!out.request.empty()) send_to_source(m, std::move(out.request));
-  if (out.write != Write::nothing) write_to_log(m, out.write);
-  if (out.wants_offset) m.out.report_wanted = true;
-  m.wake_at(out.deadline);
-  report_progress(m);
+    out_.notice("writes are paused at " + machine_.record().source.primary.text() +
+                ", and all of it is here");
+  if (!out.request.empty()) send_to_source(std::move(out.request));
+  if (out.write != Write::nothing) write_to_log(out.write);
+  if (out.wants_offset) out_.want_report();
+  clock_.wake_at(out.deadline);
+  const Stage reached = uses_.following.shard_has_had_slots() ? Stage::complete : machine_.reached();
+  if (!s_.coordinator || std::exchange(s_.coordinator->told, reached) == reached) return std::nullopt;
+  return std::pair(s_.coordinator->node, own_report(s_.coordinator->request_id, false));
 }
 
-void on_request(Machine& m, const NodeId& from, const Request& request) {
-  obey(m, request);
-  auto report = own_report(m, request.id, request.force && request.goal == Stage::none);
-  if (request.goal != Stage::none) m.cutover->takeover.coordinator = {from, request.id, report.reached};
-  report.is_demoted = !request.demote_to.empty() && demote(m, request.demote_to);
-  send_message(m, from, report);
+Report Takeover::on_request(const NodeId& from, const Request& request) {
+  obey(request);
+  auto report = own_report(request.id, request.force && request.goal == Stage::none);
+  if (request.goal != Stage::none) s_.coordinator = {from, request.id, report.reached};
+  return report;
+}
+
+void Takeover::reset() {
+  machine_ = {};
+  s_ = {};
+}
+
+bool Takeover::resumed_from_file() const {
+  const auto& own = engine_;
+  const bool has_every_write = machine_.has_final_copy() && s_.loss.empty();
+  return !settings_.follow.empty() && !has_every_write && own.loaded.known() &&
+         own.origin.history == own.loaded.history && own.origin.offset == own.loaded.offset;
 }
 
 }  // namespace vswim::core::cutover

@@ -1,22 +1,17 @@
 // The gate for every action that destroys data. Each check looks at the state of the moment, so callers ask when they act, not
 // when they plan. discarded_writes.hpp reports what was lost nevertheless.
+// Whether a server may sync from this one, which replaces all that it has. `may_have_newer_data` concerns that server.
 #pragma once
 
-#include "base/time.hpp"
-#include "core/engine.hpp"
-#include "core/registers/slot_ranges.hpp"
+#include "core/node/local_node.hpp"
+#include "core/services/outbox.hpp"
 
 namespace vswim::core {
 
-struct Machine;
-
-// Whether the server at `asker` may sync from this one. A full sync replaces all that it has.
-bool may_overwrite(const Machine& m, Instant now, const ServerAddress& asker);
-
+bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, bool may_have_newer_data);
 // Deletes the keys of those slots that the settled log leaves to another shard or to none. The others are skipped.
-void drop_slots(Machine& m, const SlotSet& slots);
-
+void drop_slots(const LocalNode& local, Outbox& out, const SlotSet& slots);
 // Whether this shard may give all of its slots away without a user's command.
-bool may_dissolve_shard(const Machine& m);
+bool may_dissolve_shard(const LocalNode& local);
 
 }  // namespace vswim::core

@@ -2,25 +2,27 @@
 // gossip in SWIM.EVENTS of every server.
 #pragma once
 
-#include <cstdint>
-
-#include "base/ids.hpp"
-#include "core/registers/slot_ranges.hpp"
-#include "core/status/events.hpp"
+#include "core/services/component.hpp"
+#include "core/services/event_log.hpp"
 
 namespace vswim::core {
 
-struct Machine;
+class DiscardedWrites : Component {
+ public:
+  DiscardedWrites(Services& services, EventLog& events) : Component(services), events_(events) {}
 
-// An event that says that this server drops something now because of `winner`. The caller adds how much, and why.
-status::Event discard_event(const Machine& m, const ShardId& winner);
-void log_discard(Machine& m, const status::Event& event);
-void publish_discard(Machine& m, const ShardId& shard, const status::Event& event);
+  // Returns an event that says that this server drops something now because of `winner`. The caller adds how much, and why.
+  status::Event make_event(const ShardId& winner) const;
+  void report(const status::Event& event, const std::optional<ShardId>& published_for);
+  // A replica that has got in sync reports the writes that it had before and that its primary never received. This returns true
+  // once its previous version has been compared.
+  bool report_diverged_writes();
+  void report_keys(const SlotSet& slots, std::uint64_t keys, const ShardId& winner, const char* cause);
+  std::uint64_t bytes() const { return bytes_; }
 
-// A replica that has got in sync reports the writes that it had before and that its primary never received.
-void check_diverged_writes(Machine& m);
-void report_lost_keys(Machine& m, const SlotSet& slots, std::uint64_t keys, const ShardId& winner);
-// A primary has loaded keys of slots that moved away after its file was written. The other shard's file may be as old.
-void report_reloaded_keys(Machine& m, const SlotSet& slots);
+ private:
+  EventLog& events_;
+  std::uint64_t bytes_ = 0;
+};
 
 }  // namespace vswim::core

@@ -1,49 +1,38 @@
 #include "core/failover/missed_writes.hpp"
 
-#include <algorithm>
-#include <string>
-#include <utility>
+#include <tuple>
 
-#include "base/mutation.hpp"
-#include "core/machine.hpp"
+#include "core/node/peers.hpp"
+#include "core/services/operations.hpp"
 
 namespace vswim::core {
 
-namespace {
-constexpr Duration retry_after = milliseconds(200);
-}  // namespace
-
-void note_missed_writes(Machine& m) {
-  auto& s = m.missed_writes;
-  if (!m.primary_here) {
-    s = {};
-    return;
-  }
+void MissedWrites::step() {
+  constexpr Duration retry_delay = milliseconds(200);
+  if (!local_.primary_here) return reset();
   std::set<NodeId> down;
-  for (const auto& node : m.view.members_of(m.view.own_shard())) {
-    if (node != m.view.self() && m.is_gone(node)) down.insert(node);
+  for (const auto& node : local_.shard_members()) {
+    if (node != local_.self() && local_.is_gone(node)) down.insert(node);
   }
-  if (!s.since && !std::ranges::includes(s.down, down)) s.since = m.engine.report.offset;
-  if (down.empty()) s.since.reset();
-  s.down = std::move(down);
-  const auto& engine = m.engine.report;
-  if (!s.since || (engine.offset <= *s.since && !engine.has_uncounted_writes) || !m.due(s.next_try)) return;
-  const DataVersion version = m.copy.version();
-  if (!version.known() || (engine.has_uncounted_writes && version.term == 0)) return;
-  const std::string key(served_key);
-  write_log(
-      m, {{key, version_text(version), m.log.revision(key)}},
-      [since = std::exchange(s.since, std::nullopt)](Machine& machine, const contract::Completed& done) {
-        if (done.outcome == contract::Outcome::ok) return;
-        machine.missed_writes.since = since;
-        machine.missed_writes.next_try = machine.now + retry_after;
-      });
+  if (!s_.since && !std::ranges::includes(s_.down, down)) s_.since = engine_.offset;
+  if (down.empty()) s_.since.reset();
+  s_.down = std::move(down);
+  if (!s_.since || (engine_.offset <= *s_.since && !engine_.has_uncounted_writes) || !clock_.due(s_.next_try))
+    return;
+  const DataVersion version = copy_.version();
+  if (!version.known() || (engine_.has_uncounted_writes && version.term == 0)) return;
+  const auto since = std::exchange(s_.since, std::nullopt);
+  operations_.write_log({local_.log_write(served_key, version_text(version))}, [=, this](const auto& done) {
+    if (!succeeded(done)) std::tie(s_.since, s_.next_try) = std::pair(since, now_ + retry_delay);
+  });
 }
 
-bool has_missed_writes(const Machine& m) {
-  const auto& named = m.log.primaryship();
-  if (!VSWIM_RULE(missed_writes) || !m.copy.is_as_loaded() || !named || !m.is_peer(named->node)) return false;
-  return supersedes(m.log.served(), m.copy.version()) && !successor_of(m, *m.view.member(named->node));
+bool has_missed_writes(const LocalNode& local) {
+  const auto& named = local.log.primaryship();
+  if (!VSWIM_RULE(missed_writes) || !local.copy.is_as_loaded() || !named || !local.view.is_peer(named->node))
+    return false;
+  return supersedes(local.log.served(), local.copy.version()) &&
+         !replacement_of(local, *local.view.member(named->node));
 }
 
 }  // namespace vswim::core

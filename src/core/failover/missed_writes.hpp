@@ -2,27 +2,25 @@
 // with an older file knows from this that it has missed writes, even if the primary is down by then.
 #pragma once
 
-#include <cstdint>
-#include <optional>
-#include <set>
-#include <string_view>
-
-#include "base/ids.hpp"
-#include "base/time.hpp"
+#include "core/services/component.hpp"
 
 namespace vswim::core {
 
-struct Machine;
+class MissedWrites : Component {
+ public:
+  using Component::Component;
+  void step();
+  void reset() { s_ = {}; }
 
-struct MissedWritesState {  // of a primary
-  std::set<NodeId> down;
-  std::optional<std::uint64_t>
-      since;  // its offset when a replica went down, until the log has a later version
-  Instant next_try{};
+ private:
+  struct State {
+    std::set<NodeId> down;
+    std::optional<std::uint64_t> since;  // the offset at which a replica went down, until the log has more
+    Instant next_try{};
+  } s_;
 };
 
-void note_missed_writes(Machine& m);
 // Whether this replica's file is known to be older than the data of a primary that may come back.
-bool has_missed_writes(const Machine& m);
+bool has_missed_writes(const LocalNode& local);
 
 }  // namespace vswim::core

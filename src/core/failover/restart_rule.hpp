@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/ids.hpp"
-#include "core/core_messages.hpp"
 #include "core/engine.hpp"
+#include "core/messages/core_messages.hpp"
 
 namespace vswim::core {
 

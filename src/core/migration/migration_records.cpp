@@ -1,56 +1,54 @@
-// What CLUSTER GETSLOTMIGRATIONS tells: every migration this node has had a part in, newest first. For people
-// only.
-#include <algorithm>
+#include "core/migration/migration_records.hpp"
 
-#include "core/machine.hpp"
+#include "base/note.hpp"
 
 namespace vswim::core {
 
-namespace {
-std::int64_t unix_seconds(const Machine& m) { return (m.now.ns + m.settings.wall_offset.ns) / 1'000'000'000; }
-}  // namespace
-
-MigrationRecord& migration_record(Machine& m, const JobId& job, bool import) {
-  auto& records = m.migrations.records;
-  const auto found = std::find_if(records.begin(), records.end(), [&](const MigrationRecord& record) {
-    return record.job == job && record.import == import;
-  });
-  if (found != records.end()) return *found;
-  MigrationRecord record;
-  record.job = job;
-  record.import = import;
-  record.created_s = record.updated_s = record.acknowledged_s = unix_seconds(m);
-  records.push_front(std::move(record));
-  return records.front();
+MigrationRecord& MigrationRecords::of(const JobId& job, bool import) {
+  const auto found =
+      std::ranges::find_if(records_, [&](const auto& one) { return one.job == job && one.import == import; });
+  return found != records_.end()
+             ? *found
+             : records_.emplace_front(MigrationRecord{job, import, now_s(), now_s(), now_s()});
 }
 
-void tell_migration(Machine& m, const JobId& job, bool import, const std::string& state,
-                    const std::string& message) {
-  auto& record = migration_record(m, job, import);
+void MigrationRecords::update(const JobId& job, bool import, const std::string& state,
+                              const std::string& message) {
+  auto& record = of(job, import);
   if (record.over) return;
-  const bool changed = record.state != state;
-  record.state = state;
   record.message = message;
-  record.updated_s = unix_seconds(m);
+  record.updated_s = now_s();
   record.over = state == "success" || state == "failed" || state == "cancelled";
-  if (!changed) return;
-  m.note(record.over ? NoteLevel::notice : NoteLevel::info,
-         std::string(import ? "import" : "export") + " of slots " + slots_text(record.slots, 8) + " (" +
-             job.hex().substr(0, 8) + "): " + state + (message.empty() ? "" : ", " + message));
+  if (std::exchange(record.state, state) == state) return;
+  out_.note(record.over ? NoteLevel::notice : NoteLevel::info,
+            std::string(import ? "import" : "export") + " of slots " + slots_text(record.slots) + " (" +
+                job.hex().substr(0, 8) + "): " + state + (message.empty() ? "" : ", " + message));
 }
 
-// The newest stay, and whatever goes on.
-void drop_old_records(Machine& m) {
+// An export may have ended while this node did not serve. It has failed if its slots are here, unless they have come back since.
+void MigrationRecords::on_promotion() {
+  for (const auto& record : records_) {
+    if (record.import || record.over || log_.exports().contains(record.job)) continue;
+    const bool has_stayed =
+        (record.slots & log_.slots().owned()).any() && std::ranges::none_of(records_, [&](const auto& other) {
+          return other.import && other.created_s >= record.created_s && (other.slots & record.slots).any();
+        });
+    update(record.job, false, has_stayed ? "failed" : "success", has_stayed ? "the target gave up" : "");
+  }
+}
+
+void MigrationRecords::on_demotion() {
+  for (const auto& record : records_) {
+    if (!record.import)
+      update(record.job, false, "failed",
+             "Slots are no longer owned by myself: the shard's primary is another");
+  }
+}
+
+void MigrationRecords::drop_old() {
   std::size_t kept = 0;
-  std::erase_if(m.migrations.records, [&](const MigrationRecord& record) {
-    return record.over && ++kept > m.settings.migration_records_max;
-  });
+  std::erase_if(records_,
+                [&](const auto& one) { return one.over && ++kept > settings_.migration_records_max; });
 }
-
-void acknowledge_migration(Machine& m, const JobId& job, bool import) {
-  migration_record(m, job, import).acknowledged_s = unix_seconds(m);
-}
-
-TransferId next_transfer(Machine& m) { return ++m.migrations.last_transfer; }
 
 }  // namespace vswim::core

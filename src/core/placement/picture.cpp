@@ -1,40 +1,36 @@
 #include "core/placement/picture.hpp"
 
-#include <algorithm>
-
-#include "core/machine.hpp"
-#include "core/set/set.hpp"
-
 namespace vswim::core {
 
-PlacedServer placed(const Machine& m, const contract::Member& member) {
-  const auto* info = m.view.info(member.id);
-  const bool self = member.id == m.view.self();
-  return {member.id, member.shard, member.address.has_ip() ? member.address.ip_text() : "",
-          self              ? m.settings.availability_zone
-          : info == nullptr ? ""
-                            : info->zone,
-          self ? !m.lacks_data() : info != nullptr && info->health == "online"};
+namespace {
+
+PlacedServer placed(const LocalNode& local, const contract::Member& member) {
+  const auto host = member.address.has_ip() ? member.address.ip_text() : "";
+  if (member.id == local.self())
+    return {member.id, member.shard, host, local.settings.availability_zone, !local.lacks_data()};
+  const auto* info = local.view.info(member.id);
+  return {member.id, member.shard, host, info == nullptr ? "" : info->zone,
+          info != nullptr && info->health == "online"};
 }
 
-std::set<ShardId> shards_with_slots(const Machine& m) {
-  std::set<ShardId> shards;
-  for (const auto& range : m.table.stretches) {
-    const auto owner = m.table.owner[range.first];
-    if (owner != RoutingTable::unowned) shards.insert(m.table.routes[owner].shard);
+}  // namespace
+
+std::vector<PlacedServer> healthy_servers(const LocalNode& local) {
+  std::vector<PlacedServer> servers;
+  for (const auto& [id, member] : local.view.members()) {
+    if (member.health == contract::Health::ok) servers.push_back(placed(local, member));
   }
-  return shards;
+  return servers;
 }
 
-Picture picture_of(const Machine& m) {
+Picture picture_of(const LocalNode& local) {
   Picture picture;
-  const auto owners = shards_with_slots(m);
-  for (const auto& [shard, members] : m.view.shards()) {
-    PlacedShard known{shard, {}, m.view.primary_of(shard)};
+  const auto owners = local.shards_with_slots();
+  for (const auto& [shard, members] : local.view.shards()) {
+    PlacedShard known{shard, {}, local.view.primary_of(shard)};
     for (const auto& node : members) {
-      const auto& member = *m.view.member(node);
-      if (member.health != contract::Health::fail) {
-        known.members.push_back(placed(m, member));
+      if (local.view.is_alive(node)) {
+        known.members.push_back(placed(local, *local.view.member(node)));
         continue;
       }
       known.bereaved = true;
@@ -43,10 +39,10 @@ Picture picture_of(const Machine& m) {
     if (known.members.empty()) continue;
     if (owners.contains(shard)) {
       picture.shards.push_back(std::move(known));
-    } else if (members.size() == 1) {
-      if (!is_arbiter(m, members.front())) picture.free.push_back(known.members.front());
-    } else {
+    } else if (members.size() > 1) {
       picture.without.push_back(std::move(known));
+    } else if (!local.says(members.front(), &NodeInfo::arbiter)) {
+      picture.free.push_back(known.members.front());
     }
   }
   std::ranges::sort(picture.free, {}, &PlacedServer::id);

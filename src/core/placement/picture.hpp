@@ -1,17 +1,12 @@
-// Who is where, as everybody sees it: what the servers of a cluster that looks after itself decide by.
+// Where each server is, as every node sees it. The servers of a cluster that looks after itself decide by this.
 #pragma once
 
-#include <set>
-
-#include "contract/types.hpp"
+#include "core/node/local_node.hpp"
 #include "core/placement/replica_places.hpp"
 
 namespace vswim::core {
 
-struct Machine;
-
-PlacedServer placed(const Machine& m, const contract::Member& member);
-std::set<ShardId> shards_with_slots(const Machine& m);
-Picture picture_of(const Machine& m);
+std::vector<PlacedServer> healthy_servers(const LocalNode& local);
+Picture picture_of(const LocalNode& local);
 
 }  // namespace vswim::core

@@ -1,5 +1,7 @@
 #include "core/protocol/reply.hpp"
 
+#include "base/text.hpp"
+
 namespace vswim::core {
 
 std::string_view reply_text(const Reply& reply) {
@@ -29,6 +31,14 @@ const Reply* value_of(const Reply& reply, std::string_view name) {
     if (reply_text(*key) == name) return value;
   }
   return nullptr;
+}
+
+Reply text_reply(const std::string& text, bool plain) {
+  if (!plain) return {Reply::Verbatim{text}};
+  Reply::Array lines;
+  for (const auto line : split(std::string_view(text).substr(0, text.size() - 1), '\n'))
+    lines.push_back({Reply::Simple{std::string(line)}});
+  return {std::move(lines)};
 }
 
 Reply::Array bulks(const std::vector<std::string>& words) {

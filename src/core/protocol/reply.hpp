@@ -37,6 +37,10 @@ struct Reply {
   static Reply integer(std::int64_t n) { return {n}; }
 };
 
+inline constexpr const char* not_an_integer = "ERR value is not an integer or out of range";
+
+// With `plain`, for RESP2, it is an array of lines, because a terminal would show one long text full of escapes.
+Reply text_reply(const std::string& text, bool plain);
 Reply::Array bulks(const std::vector<std::string>& words);
 
 // The text of a simple, bulk or verbatim reply; of others nothing.

@@ -1,6 +1,6 @@
 // What a shard's log says of the forming of a cluster, in its register `formation`: whom this server has granted
 // that it deals out the slots, or who gets which. The whole rule against a second cluster rests on it
-// (proc_dealing.cpp).
+// (dealing.hpp).
 #pragma once
 
 #include <cstdint>

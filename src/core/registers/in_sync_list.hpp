@@ -1,4 +1,4 @@
-// The register in which a shard's log names the replicas that have every confirmed write (failover/in_sync.hpp).
+// The register in which a shard's log names the replicas that have every confirmed write (failover/confirmer.hpp).
 #pragma once
 
 #include <optional>

@@ -34,9 +34,9 @@ struct NodeInfo {
   bool no_failover = false;
   std::uint32_t priority = default_priority;  // Of equal copies, the one with the lowest number takes over.
   std::string health = "online";              // online | loading
-  bool confirms = false;       // its shard keeps writes that were confirmed to clients (failover/in_sync.hpp)
-  bool tells_link = false;     // it answers a LinkQuestion (core_messages.hpp)
-  bool names_keys = false;     // that MIGRATE moves, and a KeysQuestion
+  bool confirms = false;    // its shard keeps writes that were confirmed to clients (failover/confirmer.hpp)
+  bool tells_link = false;  // it answers a LinkQuestion (core_messages.hpp)
+  bool names_keys = false;  // that MIGRATE moves, and a KeysQuestion
   bool takes_strings = false;  // as they are, beside dumps, when slots move (MovedKey)
   bool unannounced = false;    // The Sentinel port does not list it among the replicas.
   bool lacks_room = false;     // It would refuse writes as a primary, because its disk or its memory is full.
@@ -45,7 +45,7 @@ struct NodeInfo {
   bool deaf = false;           // no datagrams come to its bus port
   bool takes_wishes = false;   // it knows FailoverWish
   bool compares_versions = false;  // It understands the DataVersion in messages.
-  bool slotless = false;           // its clients know nothing of slots (set/set.hpp)
+  bool slotless = false;           // its clients know nothing of slots (policy/policy.hpp)
   bool arbiter = false;
   std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has its place
   bool brings_functions = false;      // into a set that forms

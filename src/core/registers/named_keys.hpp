@@ -1,4 +1,4 @@
-// The register in which a shard's log names the keys that MIGRATE is about to move (slots/moving_keys.hpp).
+// The register in which a shard's log names the keys that MIGRATE is about to move (slots/leaving_keys.hpp).
 #pragma once
 
 #include <optional>

@@ -53,6 +53,6 @@ void add_range(SlotSet& slots, SlotRange range);
 // Reads what slots_text() has written. An empty list is an error.
 std::optional<SlotSet> parse_slot_list(std::string_view text);
 // At most `ranges_max` ranges, then "...", so that an error text stays readable.
-std::string slots_text(const SlotSet& slots, std::size_t ranges_max);
+std::string slots_text(const SlotSet& slots, std::size_t ranges_max = 8);
 
 }  // namespace vswim::core

@@ -14,7 +14,7 @@ struct KeysHere {
   bool several = false;     // more than one distinct key
   bool moves_keys = false;  // MIGRATE: always works on the keys that this node holds
   bool arriving = false;    // one of them is a copy whose source has not let go of it yet
-  bool waiting = false;     // one of them may be on both sides (slots/moving_keys.hpp)
+  bool waiting = false;     // one of them may be on both sides (slots/leaving_keys.hpp)
 };
 
 bool keys_matter(const RoutingTable& table, Slot slot);

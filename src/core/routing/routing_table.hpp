@@ -15,6 +15,7 @@
 #include "base/time.hpp"
 #include "core/engine.hpp"
 #include "core/registers/slot_ranges.hpp"
+#include "core/routing/data_policy.hpp"
 #include "core/routing/lease_deadline.hpp"
 
 namespace vswim::core {
@@ -62,7 +63,7 @@ struct RoutingTable {
     return outside_of(slot) != nullptr && outside->owner[slot] == outside->copied;
   }
 
-  bool slotless = false;        // clients know nothing of slots (set/set.hpp)
+  DataPolicy policy = cluster_policy;
   bool awaits_cutover = false;  // Its slots are still served by a source cluster.
   bool admits_replicas =
       false;  // This primary cannot save, and answers PING all the same so that a replica can connect.
@@ -81,9 +82,10 @@ struct RoutingTable {
   // everything waits for that.
   bool arriving = false;
   LeaseDeadline lease_until{};  // compare with the clock at every use (rule L6)
-  bool keeps_arrivals = false;  // among them are writes that were confirmed to clients (failover/in_sync.hpp)
+  bool keeps_arrivals =
+      false;  // among them are writes that were confirmed to clients (failover/confirmer.hpp)
   // Slots that move key by key, of which the source names each key before it goes, and those whose commands wait now
-  // (slots/moving_keys.hpp).
+  // (slots/leaving_keys.hpp).
   std::bitset<slot_count> named_keys;
   std::set<std::string, std::less<>> waiting_keys;
   std::uint64_t builds = 0;  // raised whenever the table is built anew

@@ -1,34 +1,43 @@
 #include "core/services/waits.hpp"
 
-#include <utility>
-
-#include "core/machine.hpp"
-
 namespace vswim::core {
 
-void wait(Machine& m, Wait wait) { m.waits.push_back(std::move(wait)); }
-
-bool end_waits(Machine& m) {
-  bool any = false;
-  for (auto& wait : std::exchange(m.waits, {})) {
-    if (wait.client && !m.clients.contains(*wait.client)) continue;
-    if (wait.over(m, m.due(wait.limit))) {
-      any = true;
-    } else {
-      m.waits.push_back(std::move(wait));
-    }
-  }
-  return any;
+void Waits::add(std::optional<CommandTicket> client, Instant deadline, std::function<bool(bool)> poll) {
+  waits_.push_back({client, deadline, std::move(poll)});
 }
 
-void limit_answer(Machine& m, const std::optional<CommandTicket>& client, Duration patience) {
+void Waits::keep(const Invocation& call, Instant deadline,
+                 std::function<bool(const Invocation&, bool)> poll) {
+  add(call.ticket, deadline,
+      [poll = std::move(poll), ticket = call.ticket, arguments = call.arguments,
+       caller = call.caller](bool late) {
+        return poll({ticket, arguments, caller}, late);
+      });
+}
+
+void Waits::limit(std::optional<CommandTicket> client, Duration timeout) {
   if (!client) return;
-  wait(m, {client, m.now + patience, [client](Machine& machine, bool late) {
-             if (late)
-               machine.reply(client,
-                             Reply::error("ERR no answer from the cluster in time; the operation goes on"));
-             return late;
-           }});
+  add(client, clock_.now + timeout, [this, client](bool late) {
+    if (late) out_.refuse(client, "ERR no answer from the cluster in time; the operation goes on");
+    return late;
+  });
+}
+
+std::optional<CommandTicket> Waits::waiting_client(const Invocation& call) {
+  if (call.caller.can_block) return call.ticket;
+  out_.reply(call.ticket, Reply::ok());
+  return std::nullopt;
+}
+
+bool Waits::poll() {
+  bool has_ended = false;
+  for (auto& wait : std::exchange(waits_, {})) {
+    if (wait.client && !out_.has_client(wait.client)) continue;
+    const bool is_over = wait.poll(clock_.due(wait.deadline));
+    if (!is_over) waits_.push_back(std::move(wait));
+    has_ended |= is_over;
+  }
+  return has_ended;
 }
 
 }  // namespace vswim::core

@@ -1,28 +1,41 @@
-// Who waits for something that only a later input can bring: a client whose command cannot be answered yet, or a step that
-// something else has to come before. Everybody is asked after every input whether that is over.
+// Commands and steps that wait for something that only a later input can bring. Each wait is polled after every input.
 #pragma once
 
-#include <functional>
-#include <optional>
-#include <vector>
-
-#include "base/time.hpp"
-#include "core/engine.hpp"
+#include "core/node/clock.hpp"
+#include "core/services/outbox.hpp"
 
 namespace vswim::core {
 
-struct Machine;
+using Arguments = std::vector<std::string>;
 
-struct Wait {
-  std::optional<CommandTicket> client;  // when it is gone, nobody waits any more; absent: that is no client
-  Instant limit;
-  std::function<bool(Machine&, bool late)>
-      over;  // and then it answers or goes on; `late`: at the limit it has to be
+struct Invocation {
+  CommandTicket ticket = 0;
+  const Arguments& arguments;
+  const Caller& caller;
 };
 
-void wait(Machine& m, Wait wait);
-bool end_waits(Machine& m);  // true: somebody went on, and the consequences are still to be drawn
-// For an answer that only the provider's word can bring.
-void limit_answer(Machine& m, const std::optional<CommandTicket>& client, Duration patience);
+class Waits {
+ public:
+  Waits(const Clock& clock, Outbox& out) : clock_(clock), out_(out) {}
+
+  // `poll` returns true when the wait is over, and has to do so once it is `late`. A wait is dropped when its client has gone.
+  void add(std::optional<CommandTicket> client, Instant deadline, std::function<bool(bool late)> poll);
+  void keep(const Invocation& call, Instant deadline, std::function<bool(const Invocation&, bool late)> poll);
+  // Replies with an error if the provider does not complete an operation in time.
+  void limit(std::optional<CommandTicket> client, Duration timeout);
+  // Returns the client that is to hear how its command ends. One in MULTI or a script cannot wait, and gets OK at once.
+  std::optional<CommandTicket> waiting_client(const Invocation& call);
+  bool poll();  // Returns true if a wait has ended, so that the components need another turn.
+
+ private:
+  struct Wait {
+    std::optional<CommandTicket> client;
+    Instant deadline;
+    std::function<bool(bool late)> poll;
+  };
+  const Clock& clock_;
+  Outbox& out_;
+  std::vector<Wait> waits_;
+};
 
 }  // namespace vswim::core

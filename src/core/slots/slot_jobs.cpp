@@ -1,177 +1,183 @@
-// Changes of this shard's slots: the shard log first; after the settled commit the gossip projection, then
-// the client's OK; and keys of slots lost for good go only after the log is clear of them (rule I21).
-#include <algorithm>
-#include <utility>
+#include "core/slots/slot_jobs.hpp"
 
-#include "base/mutation.hpp"
+#include "base/assert.hpp"
 #include "core/data/destruction.hpp"
-#include "core/data/discarded_writes.hpp"
-#include "core/machine.hpp"
-#include "core/slots/slot_batch.hpp"
+#include "core/node/slot_batch.hpp"
 
 namespace vswim::core {
 
 namespace {
 
-constexpr Duration drop_look = milliseconds(5);  // at whether a slot's keys are gone
+bool may_change(const SlotChange& change, const SlotEntry& entry) {
+  return std::ranges::count(change.from, entry.state) > 0;
+}
 
-// Of the first `count` jobs.
-contract::Batch batch_of(const Machine& m, std::size_t count) {
-  const auto& queue = m.slot_jobs.queue;
-  SlotSet touched;
-  for (std::size_t i = 0; i < count; ++i) {
-    const auto& job = queue[i];
-    touched |= job.add | job.remove;
-    if (job.change) touched.set(job.change->slot);
+SlotEntry after(const LocalNode& local, const SlotJob& job, Slot slot, SlotEntry entry) {
+  const auto claim = [&](ClaimNumber floor) {
+    return next_claim(std::max({local.claim_seen(slot), entry.claim, floor}));
+  };
+  if (job.remove[slot] && entry.state != SlotState::none) {
+    const auto taker = job.lost_to || local.counts.keys[slot] > 0 ? job.lost_to : job.moved_to;
+    entry = taker ? lost(entry, *taker) : given_up(entry);
   }
-  return slot_batch(m, touched, [&](Slot slot, SlotEntry entry) {
-    for (std::size_t i = 0; i < count; ++i) entry = after(m, queue[i], slot, entry);
-    return entry;
-  });
+  if (job.add[slot] && !state_owns(entry.state)) entry = {SlotState::active, claim(0), {}};
+  if (!job.change || job.change->slot != slot || !may_change(*job.change, entry)) return entry;
+  const auto& to = job.change->to;
+  if (to.state == SlotState::none) return given_up(entry);
+  return {to.state, state_owns(to.state) && !state_owns(entry.state) ? claim(to.claim) : entry.claim,
+          to.peer};
 }
 
-SlotJob take_first(Machine& m) {
-  auto job = std::move(m.slot_jobs.queue.front());
-  m.slot_jobs.queue.pop_front();
-  return job;
-}
-
-void finish(Machine& m, const SlotJob& job) {
-  on_given_up(m, job);
-  if (job.lost_to) {
-    report_lost_keys(m, job.remove, job.keys_only_here, *job.lost_to);
-    drop_slots(m, job.remove);
-  }
-  if (job.hand_over) return on_handed_over(m, job);
-  if (job.client) reply_when_published(m, *job.client);
-}
-
-void give_up(Machine& m, const SlotJob& job, const std::string& reason) {
-  m.reply(job.client, Reply::error("ERR " + reason));
-}
-
-// One that an atomic migration keeps from this job.
-std::optional<Slot> migrating_slot(const Machine& m, const SlotJob& job) {
-  if (job.change)
-    return place_of(m, job.change->slot).migrates ? std::optional(job.change->slot) : std::nullopt;
-  if (job.compared || job.lost_to) return std::nullopt;  // the slot is another shard's, by a higher claim
-  for (const Slot slot : slot_list(job.add | job.remove)) {
-    if (place_of(m, slot).ends) return slot;
+// A slot that comes back must not find keys of its former stay, because some of them may have been deleted elsewhere since.
+std::optional<Slot> unfinished_drop(const LocalNode& local, const SlotJob& job) {
+  for (const Slot slot : job.change ? std::vector{job.change->slot} : slot_list(job.add)) {
+    if (local.counts.keys[slot] != 0 && is_lost(local.log.slots().at(slot))) return slot;
   }
   return std::nullopt;
 }
 
-// A slot that comes back must not find keys of its former stay: some of them may be deleted elsewhere since.
-std::optional<Slot> unfinished_drop(const Machine& m, const SlotJob& job) {
-  const auto waits = [&](Slot slot) { return m.counts.keys[slot] != 0 && is_lost(m.log.slots().at(slot)); };
-  if (job.change) return waits(job.change->slot) ? std::optional(job.change->slot) : std::nullopt;
-  for (const Slot slot : slot_list(job.add)) {
-    if (waits(slot)) return slot;
-  }
-  return std::nullopt;
-}
-
-// Why this job cannot be written now; empty: it can.
-std::string refusal(const Machine& m, const SlotJob& job) {
-  if (!m.primary_here) return "this node is not the primary of its shard with a live lease, try again later";
-  if (job.change && !may_change(*job.change, m.log.slots().at(job.change->slot)))
-    return "slot " + std::to_string(job.change->slot) + " changed meanwhile, try again";
-  if (const auto slot = unfinished_drop(m, job)) {
-    return "keys of slot " + std::to_string(*slot) +
-           ", which another shard took, are still being removed, try again";
-  }
-  const auto slot = migrating_slot(m, job);
-  return slot ? "slot " + std::to_string(*slot) + std::string(being_migrated) : "";
-}
-
-// The first job and the next one: the end of one slot's move and the beginning of another's take one sync of the disks.
-bool share_an_entry(const Machine& m) {
-  const auto& queue = m.slot_jobs.queue;
-  if (queue.size() < 2 || !queue[0].alone_from || !queue[1].change) return false;
-  return !queue[0].remove[queue[1].change->slot] && refusal(m, queue[1]).empty();
-}
-
-void end_first(Machine& m, const contract::Completed& done) {
-  const auto job = take_first(m);
-  switch (done.outcome) {
-    case contract::Outcome::ok: finish(m, job); break;
-    case contract::Outcome::stale: give_up(m, job, "the shard's log changed meanwhile, try again"); break;
-    case contract::Outcome::failed:
-      give_up(m, job, "the shard's log refused the change: " + done.text);
-      break;
-    case contract::Outcome::unknown:
-      give_up(m, job,
-              "the change may or may not have been committed (" + done.text + "), look at CLUSTER NODES");
-      break;
-  }
-}
-
-void on_written(Machine& m, const contract::Completed& done) {
-  if (m.slot_jobs.write != done.ticket) return;  // given up since
-  for (std::size_t i = 0; i < m.slot_jobs.written; ++i) {
-    const auto& job = m.slot_jobs.queue.front();
-    // Computed from an older revision: once more from what is shown now.
-    if (done.outcome == contract::Outcome::stale && m.now < job.limit && !job.compared) return;
-    end_first(m, done);
-  }
+std::string error_of(const contract::Completed& done) {
+  if (done.outcome == contract::Outcome::stale) return "the shard's log changed meanwhile, try again";
+  if (done.outcome == contract::Outcome::failed) return "the shard's log refused the change: " + done.text;
+  return "the change may or may not have been committed (" + done.text + "), look at CLUSTER NODES";
 }
 
 }  // namespace
 
-void change_slots(Machine& m, SlotJob job, Duration patience) {
-  job.limit = m.now + patience;
-  m.slot_jobs.queue.push_back(std::move(job));
+SlotPlace SlotJobs::place_of(Slot slot) const {
+  const auto& logged = log_.slots().at(slot);
+  SlotPlace place{logged, local_.owner_of(slot)};
+  place.elsewhere = place.owner && *place.owner != local_.shard();
+  for (const auto& job : queue_) {
+    place.planned = after(local_, job, slot, place.planned);
+    place.changes |= job.add[slot] || job.remove[slot] || (job.change && job.change->slot == slot);
+  }
+  place.ends = logged.state == SlotState::fenced || logged.state == SlotState::taking_over;
+  place.migrates = place.ends || std::ranges::any_of(log_.exports(), [&](const auto& one) {
+                     return one.second.value.slots[slot];
+                   });
+  return place;
 }
 
-SlotSet being_given_up(const Machine& m) {
+SlotSet SlotJobs::being_given_up() const {
   SlotSet slots;
-  for (const auto& job : m.slot_jobs.queue) slots |= job.remove;
+  for (const auto& job : queue_) slots |= job.remove;
   return slots;
 }
 
-// The slot is this shard's before and after, so it stays its.
-void keep_slots(Machine& m, const SlotSet& slots) {
-  auto& queue = m.slot_jobs.queue;
-  for (std::size_t i = in_flight(m, m.slot_jobs.write) ? m.slot_jobs.written : 0; i < queue.size(); ++i) {
-    if (!queue[i].compared) queue[i].remove &= ~slots;
+void SlotJobs::add(SlotJob job, Duration timeout) {
+  job.deadline = now_ + timeout;
+  queue_.push_back(std::move(job));
+}
+
+void SlotJobs::keep(const SlotSet& slots) {
+  for (std::size_t i = operations_.in_flight(write_) ? written_ : 0; i < queue_.size(); ++i) {
+    if (!queue_[i].is_disputed) queue_[i].remove &= ~slots;
   }
 }
 
-void run_slot_jobs(Machine& m) {
-  while (!m.slot_jobs.queue.empty() && !in_flight(m, m.slot_jobs.write) && !m.in_transaction) {
-    const auto& job = m.slot_jobs.queue.front();
-    // Claims are compared anew before keys go (rule I21).
-    if (!m.primary_here && !job.compared && !m.due(job.limit)) return;
-    if (m.primary_here && unfinished_drop(m, job) && !m.due(job.limit)) {
-      m.in(drop_look);
+SlotJob SlotJobs::take_first() {
+  auto job = std::move(queue_.front());
+  queue_.pop_front();
+  return job;
+}
+
+void SlotJobs::finish(const SlotJob& job) {
+  if (on_commit_) on_commit_(job);
+  if (job.lost_to) {
+    discarded_.report_keys(job.remove, job.keys_only_here, *job.lost_to,
+                           "the other shard has the higher claim");
+    drop_slots(local_, out_, job.remove);
+  }
+  if (job.then) return job.then();
+  if (job.client) gossip_.reply_when_published(*job.client);
+}
+
+std::string SlotJobs::why_refused(const SlotJob& job) const {
+  const auto name = [](Slot slot) { return "slot " + std::to_string(slot); };
+  if (!local_.primary_here)
+    return "this node is not the primary of its shard with a live lease, try again later";
+  if (job.change && !may_change(*job.change, log_.slots().at(job.change->slot)))
+    return name(job.change->slot) + " changed meanwhile, try again";
+  if (const auto slot = unfinished_drop(local_, job))
+    return "keys of " + name(*slot) + ", which another shard took, are still being removed, try again";
+  if (job.change)
+    return place_of(job.change->slot).migrates ? name(job.change->slot).append(being_migrated) : "";
+  if (job.is_disputed || job.lost_to) return "";  // Another shard has these slots already.
+  for (const Slot slot : slot_list(job.add | job.remove)) {
+    if (place_of(slot).ends) return name(slot).append(being_migrated);
+  }
+  return "";
+}
+
+contract::Batch SlotJobs::batch_of(std::size_t count) const {
+  SlotSet touched;
+  for (std::size_t i = 0; i < count; ++i) {
+    touched |= queue_[i].add | queue_[i].remove;
+    if (queue_[i].change) touched.set(queue_[i].change->slot);
+  }
+  return slot_batch(local_, touched, [&](Slot slot, SlotEntry entry) {
+    for (std::size_t i = 0; i < count; ++i) entry = after(local_, queue_[i], slot, entry);
+    return entry;
+  });
+}
+
+void SlotJobs::on_written(const contract::Completed& done) {
+  if (write_ != done.ticket) return;  // The jobs have been cancelled since.
+  VSWIM_ASSERT(written_ <= queue_.size(), "jobs stay queued while they are written");
+  for (std::size_t i = 0; i < written_; ++i) {
+    // The next step computes the batch again from the newer revision.
+    if (done.outcome == contract::Outcome::stale && now_ < queue_.front().deadline &&
+        !queue_.front().is_disputed)
       return;
-    }
-    if (const auto reason = refusal(m, job); !reason.empty()) {
-      give_up(m, take_first(m), reason);
+    const auto job = take_first();
+    succeeded(done) ? finish(job) : out_.refuse(job.client, "ERR " + error_of(done));
+  }
+}
+
+void SlotJobs::step() {
+  constexpr Duration drop_poll_interval = milliseconds(5);
+  while (!queue_.empty() && !operations_.in_flight(write_)) {
+    const auto& job = queue_.front();
+    if (!local_.primary_here && !job.is_disputed && !clock_.due(job.deadline)) return;
+    if (local_.primary_here && unfinished_drop(local_, job) && !clock_.due(job.deadline))
+      return void(clock_.in(drop_poll_interval));
+    if (const auto reason = why_refused(job); !reason.empty()) {
+      out_.refuse(take_first().client, "ERR " + reason);
       continue;
     }
-    if (job.alone_from && m.slot_jobs.queue.size() == 1 && !m.due(*job.alone_from)) return;
-    m.slot_jobs.written = share_an_entry(m) ? 2 : 1;
-    if (auto batch = batch_of(m, m.slot_jobs.written); !batch.empty()) {
-      m.slot_jobs.write = write_log(m, std::move(batch), on_written);
+    if (job.alone_from && queue_.size() == 1 && !clock_.due(*job.alone_from)) return;
+    // The end of one slot's move and the beginning of the next take only one sync of the disks.
+    const auto* next = job.alone_from && queue_.size() > 1 ? &queue_[1] : nullptr;
+    written_ =
+        next != nullptr && next->change && !job.remove[next->change->slot] && why_refused(*next).empty() ? 2
+                                                                                                         : 1;
+    if (auto batch = batch_of(written_); !batch.empty()) {
+      write_ = operations_.write_log(std::move(batch), [this](const auto& done) { on_written(done); });
       return;
     }
-    m.dirty = true;  // as an entry would make it
-    finish(m, take_first(m));
+    out_.invalidate_routing();  // as a log entry would
+    finish(take_first());
   }
 }
 
-void drop_lost_keys(Machine& m) {
-  if (m.engine.report.link_up) m.has_checked_files = true;  // Its primary has seen to that.
-  if (!m.primary_here || !VSWIM_RULE(lost_keys)) return;
-  const auto lost = with_keys(m, m.log.slots().where(is_lost));
-  if (!std::exchange(m.has_checked_files, true)) report_reloaded_keys(m, lost);
-  drop_slots(m, lost);
+// A primary may load keys of slots that moved away after its file was written. The other shard's file may be as old.
+void SlotJobs::drop_lost_keys() {
+  has_checked_files_ |= engine_.link_up;  // Its primary has seen to that.
+  if (!local_.primary_here || !VSWIM_RULE(lost_keys)) return;
+  const auto lost = with_keys(local_, log_.slots().where(is_lost));
+  if (!std::exchange(has_checked_files_, true) && lost.any()) {
+    std::uint64_t keys = 0;
+    for (const Slot slot : slot_list(lost)) keys += local_.counts.keys[slot];
+    discarded_.report_keys(lost, keys, local_.owner_of(slot_list(lost).front()).value_or(local_.shard()),
+                           "they were loaded from a file that is older than the move of these slots");
+  }
+  drop_slots(local_, out_, lost);
 }
 
-void end_slot_jobs(Machine& m, const std::string& reason) {
-  for (const auto& job : m.slot_jobs.queue) give_up(m, job, reason);
-  m.slot_jobs = {};
+void SlotJobs::cancel(const std::string& reason) {
+  for (const auto& job : std::exchange(queue_, {})) out_.refuse(job.client, "ERR " + reason);
+  write_ = {};
 }
 
 }  // namespace vswim::core

@@ -32,15 +32,18 @@ std::string start_again(const std::string& nodes) {
   return "start " + nodes + " again (if it runs, its log says what keeps it out; if it hangs, end it first)";
 }
 
+std::string cluster_command(const Cluster& cluster, const std::string& subcommand) {
+  return (cluster.policy.presents_cluster ? "CLUSTER " : "SWIM.CLUSTER ") + subcommand;
+}
+
 // Slots that lose their last server belong to nobody, and the status then says how to give them away.
 std::string or_forget(const Cluster& cluster, const Node& lost) {
   return "; only if " + lost.address + " is lost for good with its data: " +
-         at(contact(cluster),
-            (cluster.slotless ? "SWIM.CLUSTER FORGET " : "CLUSTER FORGET ") + lost.id.hex());
+         at(contact(cluster), cluster_command(cluster, "FORGET ") + lost.id.hex());
 }
 
 std::string why_no_failover(const Cluster& cluster) {
-  return std::string(cluster.slotless ? "replica-priority 0 or " : "") +
+  return std::string(!cluster.policy.presents_cluster ? "replica-priority 0 or " : "") +
          "cluster-replica-no-failover keeps its replica from taking over";
 }
 
@@ -75,8 +78,8 @@ std::string why_at_risk(const Cluster& cluster, const Finding& finding) {
     case Cause::no_failover: return why_no_failover(cluster);
     case Cause::no_recent_copy: return "no replica has a copy that is recent enough";
     case Cause::no_witness:
-      return cluster.slotless ? "no third server has a vote"
-                              : "no server of another shard has a vote in its place";
+      return cluster.policy.has_one_shard ? "no third server has a vote"
+                                          : "no server of another shard has a vote in its place";
     default: {
       const auto missing = list(missing_voters(cluster, shard));
       return missing.empty() ? "too few voters would be left"
@@ -86,7 +89,8 @@ std::string why_at_risk(const Cluster& cluster, const Finding& finding) {
 }
 
 std::string add_replica(const Cluster& cluster, const Shard& shard) {
-  if (cluster.slotless) return "start another empty server with this configuration, which becomes a replica";
+  if (cluster.policy.has_one_shard)
+    return "start another empty server with this configuration, which becomes a replica";
   const auto* primary = shard.primary();
   return "add a replica: valkey-cli --cluster add-node <host:port of an empty server> " + primary->address +
          " --cluster-replica --cluster-primary-id " + primary->id.hex();
@@ -128,7 +132,7 @@ std::string remedy_of_script(const Cluster& cluster, const Shard& shard, const N
   });
   return first + "go on without its writes" +
          (best->facts->in_sync ? "" : " and all others that this replica lacks") + ": " +
-         at(*best, cluster.slotless ? "SWIM.CLUSTER FAILOVER FORCE" : "CLUSTER FAILOVER FORCE");
+         at(*best, cluster_command(cluster, "FAILOVER FORCE"));
 }
 
 std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding, const Node& primary) {
@@ -223,8 +227,8 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto replaced = [&](const Node* node) { return is_replaced(cluster, *node); };
   if (all_failed && std::ranges::all_of(finding.nodes, replaced)) {
     return std::string("they have lost their state files, and other servers run in their places") +
-           (cluster.slotless ? ". The set begins anew with those after 30 s"
-                             : or_forget(cluster, *finding.nodes.back()));
+           (cluster.policy.has_one_shard ? ". The set begins anew with those after 30 s"
+                                         : or_forget(cluster, *finding.nodes.back()));
   }
   const auto last_resort = all_failed ? or_forget(cluster, *finding.nodes.back()) : "";
   if (finding.nodes.size() == 1 || primary == nullptr || !primary->failed())
@@ -268,9 +272,10 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
              "min-replicas-to-write 0 at all of its servers";
     case Cause::replicas_failed: return remedy_of_lost_replicas(cluster, shard);
     case Cause::no_failover:
-      return at(*replicas(shard, true).front(), std::string("CONFIG SET ") +
-                                                    (cluster.slotless ? "replica-priority 100 " : "") +
-                                                    "cluster-replica-no-failover no");
+      return at(*replicas(shard, true).front(),
+                std::string("CONFIG SET ") +
+                    (!cluster.policy.presents_cluster ? "replica-priority 100 " : "") +
+                    "cluster-replica-no-failover no");
     case Cause::replica_refuses: return remedy_of_refusal(cluster, finding, *finding.nodes.front());
     case Cause::no_recent_copy:
       if (replicas(shard, true).empty()) return remedy_of_lost_replicas(cluster, shard);
@@ -280,7 +285,7 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
              "; else the log of the replica says what is wrong";
     case Cause::no_witness:
       if (others_are_there(cluster, shard)) return vote_moves;
-      if (cluster.slotless)
+      if (cluster.policy.has_one_shard)
         return (replicas(shard, false).empty()
                     ? ""
                     : start_again(list(replicas(shard, false), " or ")) + ", or ") +
@@ -355,7 +360,7 @@ std::string slots_shown(const SlotSet& slots) {
 }
 
 std::string shard_name(const Cluster& cluster, const Shard& shard) {
-  if (cluster.slotless) return "the data set";
+  if (cluster.policy.has_one_shard) return "the data set";
   if (shard.slots.none()) return "a shard whose slots are not known";
   return "shard " + std::to_string(&shard - cluster.shards.data() + 1) + " (slots " +
          slots_shown(shard.slots) + ")";
@@ -373,7 +378,8 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
   if (!verdict.findings.empty() && verdict.findings.front().cause == Cause::cut_off)
     return "DOWN: most servers do not answer the one that was asked. It may be the one that is cut off.";
   if (cluster.unowned().all() && std::ranges::count(verdict.findings, Cause::unowned, &Finding::cause) > 0)
-    return cluster.slotless ? "DOWN: the set has not formed yet." : "DOWN: no server has slots yet.";
+    return cluster.policy.has_one_shard ? "DOWN: the set has not formed yet."
+                                        : "DOWN: no server has slots yet.";
   const auto only_refused = [](const Finding& finding) {
     return finding.level != Level::down || finding.cause == Cause::writes_refused;
   };
@@ -381,7 +387,7 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
     return std::ranges::any_of(verdict.findings, has_no_room) ? "DOWN: new clients are refused."
                                                               : "DOWN: writes are refused.";
   }
-  if (cluster.slotless) return "DOWN: no primary serves.";
+  if (cluster.policy.has_one_shard) return "DOWN: no primary serves.";
   const auto stops_others = [](const Finding& finding) {
     return finding.level == Level::down && finding.cause != Cause::stranded;
   };
@@ -396,7 +402,7 @@ std::string what(const Cluster& cluster, const Finding& finding) {
     return finding.level == Level::down
                ? "a primary that this cluster follows does not answer. " + age_of_copy(cluster)
                : "this cluster does not take over by itself if that one fails";
-  if (finding.cause == Cause::unowned && cluster.slotless) return "there is no primary yet";
+  if (finding.cause == Cause::unowned && cluster.policy.has_one_shard) return "there is no primary yet";
   if (finding.cause == Cause::unowned) return "slots " + slots_shown(cluster.unowned()) + " belong to nobody";
   if (finding.cause == Cause::cut_off) {
     constexpr std::size_t named_max = 8;

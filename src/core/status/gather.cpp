@@ -1,24 +1,31 @@
-// From what this node knows by gossip, and what the nodes said of themselves, to one Cluster.
-#include <algorithm>
-#include <set>
+#include "core/status/gather.hpp"
 
 #include "base/text.hpp"
-#include "core/commands/views.hpp"
-#include "core/failover/standing.hpp"
-#include "core/failover/takeover.hpp"
-#include "core/formation/places.hpp"
-#include "core/machine.hpp"
 #include "core/routing/endpoints.hpp"
-#include "core/set/set.hpp"
 #include "core/status/verdict.hpp"
 
 namespace vswim::core::status {
 
 namespace {
 
-std::string provider_field(const Machine& m, const std::string& name) {
-  const auto found = m.provider_status.find(name);
-  return found == m.provider_status.end() ? "" : found->second;
+constexpr std::string_view no_majority = "no: the shard has no majority";
+
+// What swim_automatic_failover says; the provider's words among them.
+using Outage = std::pair<std::string_view, Cause>;
+constexpr Outage outages[] = {
+    {no_majority, Cause::no_majority},
+    {"no: the shard has no replica", Cause::no_replica},
+    {"no: no replica is alive", Cause::replicas_failed},
+    {"no: cluster-replica-no-failover is set", Cause::no_failover},
+    {"no: no replica has a recent copy", Cause::no_recent_copy},
+    {"no: no node of another shard can be a witness", Cause::no_witness},
+    {"no: too few voters would be left", Cause::too_few_voters},
+};
+
+Cause outage_after_own_loss(const LocalNode& local) {
+  const auto told = local.provider_field("swim_automatic_failover");
+  const auto found = std::ranges::find(outages, automatic_failover(local, told), &Outage::first);
+  return found == std::end(outages) || told.empty() ? Cause::none : found->second;
 }
 
 // For its first leases a new leader assumes that every voter answers, including a predecessor that has died.
@@ -35,49 +42,44 @@ void discount_dead_voters(Cluster& cluster) {
   }
 }
 
-// A shard that imports a slot takes it within a second of its being handed over.
-bool is_stranded(const Machine& m, Slot slot) {
-  const auto handed = m.gives.handed_over.find(slot);
-  return handed != m.gives.handed_over.end() && m.now > handed->second + seconds(3);
-}
-
-std::vector<Move> own_moves(const Machine& m) {
+std::vector<Move> own_moves(const Components& c) {
   std::vector<Move> moves;
-  for (const auto& record : m.migrations.records) {
-    const auto* target = m.view.member(record.target);
+  for (const auto& record : c.migrations.all()) {
+    const auto* target = c.local.view.member(record.target);
     if (record.import || record.over || target == nullptr) continue;
     moves.push_back(
         {target->shard, slots_text(record.slots, slot_ranges_max), record.state, record.remaining_bytes});
   }
   std::map<std::pair<ShardId, std::string>, SlotSet> open;  // by target and state
   for (Slot slot = 0; slot < slot_count; ++slot) {
-    const auto mode = m.table.mode[slot];
+    const auto mode = c.local.table.mode[slot];
     if (mode != SlotMode::migrating && mode != SlotMode::handed_over) continue;
-    open[{m.log.slots().at(slot).peer, is_stranded(m, slot) ? Move::stranded : "key-by-key"}].set(slot);
+    open[{c.local.log.slots().at(slot).peer, c.giver.is_stranded(slot) ? Move::stranded : "key-by-key"}].set(
+        slot);
   }
   for (const auto& [kind, slots] : open)
     moves.push_back({kind.first, slots_text(slots, slot_ranges_max), kind.second, 0});
   return moves;
 }
 
-Node node_of(const Machine& m, const contract::Member& member, const ToldHealth& health,
+Node node_of(const Components& c, const contract::Member& member, const ToldHealth& health,
              const std::map<NodeId, Facts>& facts) {
-  const auto endpoint = endpoint_of(m.view, m.settings, member.id);
-  const bool self = member.id == m.view.self();
-  const auto own = own_info(m.settings, false);
-  const auto* info = self ? &own : m.view.info(member.id);
+  const auto endpoint = endpoint_of(c.local.view, c.local.settings, member.id);
+  const bool self = member.id == c.local.self();
+  const auto own = own_info(c.local.settings, false);
+  const auto* info = self ? &own : c.local.view.info(member.id);
   Node node;
   node.id = member.id;
-  node.address = address_of(m, member.id);
+  node.address = c.events.address_of(member.id);
   node.machine = endpoint.ip;
   node.zone = endpoint.zone;
   node.health = health.of(member);
   node.name = info == nullptr ? "" : info->human_name;
   node.no_failover = info != nullptr && info->no_failover;
-  node.deaf = self ? is_deaf(m) : info != nullptr && info->deaf;
+  node.deaf = self ? c.local.is_deaf() : info != nullptr && info->deaf;
   node.bus_port = endpoint.bus_port;
   if (self) {
-    node.facts = own_facts(m);
+    node.facts = own_facts(c);
   } else if (const auto said = facts.find(member.id); said != facts.end()) {
     node.facts = said->second;
   }
@@ -92,19 +94,20 @@ std::vector<NodeId> ids_of(std::string_view text) {
   return ids;
 }
 
-std::vector<Seen> last_seen(const Machine& m, const std::vector<Voter>& voters) {
-  const auto& members = m.view.members_of(m.view.own_shard());
+std::vector<Seen> last_seen(const LocalNode& local, const std::vector<Voter>& voters) {
+  const auto& members = local.view.members_of(local.shard());
   std::set<NodeId> nodes(members.begin(), members.end());
   for (const auto& voter : voters) nodes.insert(voter.node);
   std::vector<Seen> all;
   for (const auto& node : nodes) {
-    const auto* member = m.view.member(node);
-    if (member == nullptr || node == m.view.self()) continue;
+    const auto* member = local.view.member(node);
+    if (member == nullptr || node == local.self()) continue;
     auto& seen = all.emplace_back(Seen{node, {}, {}});
     if (member->heard_at != Instant{})
-      seen.silent_ms = static_cast<std::uint64_t>((m.now - std::min(m.now, member->heard_at)).ms());
-    const auto told = m.view.offset(node);
-    if (told && (m.copy.grade() == CopyGrade::none || has_history(m, told->history)))
+      seen.silent_ms =
+          static_cast<std::uint64_t>((local.clock.now - std::min(local.clock.now, member->heard_at)).ms());
+    const auto told = local.view.offset(node);
+    if (told && (local.copy.grade() == CopyGrade::none || local.has_history(told->history)))
       seen.offset = told->offset;
   }
   return all;
@@ -112,128 +115,127 @@ std::vector<Seen> last_seen(const Machine& m, const std::vector<Voter>& voters) 
 
 }  // namespace
 
-bool is_deaf(const Machine& m) { return provider_field(m, "swim_not_reached_by_udp") == m.view.self().hex(); }
-
-std::string address_of(const Machine& m, const NodeId& node) {
-  const auto before = m.status.was_reached.find(node);
-  const bool known = m.view.info(node) != nullptr && m.view.member(node) != nullptr;
-  if (before != m.status.was_reached.end() && !known && node != m.view.self()) return before->second;
-  const auto endpoint = client_endpoint_of(m.view, m.settings, node, false);
-  if (endpoint.ip.empty() && m.view.member(node) == nullptr && node != m.view.self())
-    return "(" + node.hex().substr(0, 8) + ")";  // was forgotten
-  return endpoint.ip + ":" + std::to_string(endpoint.client_port(false));
+// The provider knows whether the shard's log would find another leader; who would be primary then is known
+// here.
+std::string automatic_failover(const LocalNode& local, const std::string& log) {
+  const auto& shard = local.shard();
+  if (log == no_majority) return log;
+  if (local.slots_of(shard).none()) return "no: the shard has no slots";
+  const bool feeds_nobody = local.primary_here && local.engine.report.replicas == 0;
+  std::vector<Heir> replicas;
+  for (const auto& id : local.view.members_of(shard)) {
+    if (id == local.view.primary_of(shard)) continue;
+    const auto* info = local.view.info(id);
+    const auto offset = local.view.offset(id);
+    const bool recent = offset && offset->may_stand && !feeds_nobody;
+    replicas.push_back({!local.view.is_alive(id), false, info != nullptr && info->no_failover, recent});
+  }
+  const auto cause = why_no_heir(std::move(replicas));
+  if (cause == Cause::none) return log;
+  return std::string(std::ranges::find(outages, cause, &Outage::second)->first);
 }
 
-Facts own_facts(const Machine& m) {
+Facts own_facts(const Components& c) {
   constexpr Duration stuck_limit =
       seconds(2);  // The server gives up on a silent link only after repl-timeout.
-  const auto& report = m.engine.report;
-  const Instant lease_until = m.lease_now();
-  const bool leased = m.now < lease_until;
+  const auto& report = c.local.engine.report;
+  const Instant lease_until = c.local.lease.current();
+  const bool leased = c.local.clock.now < lease_until;
   Facts facts;
-  facts.offset = standing_offset(m);
-  facts.version = m.copy.version();
-  facts.lease_ms = leased ? static_cast<std::uint64_t>((lease_until - m.now).ms()) : 0;
-  facts.serves = m.primary_here && leased;
-  facts.refuses_writes = m.primary_here && m.confirmations != nullptr && m.confirmations->refuses;
-  const Instant leaseless = m.substitute.leaseless_since;
-  facts.stalled = leaseless != Instant::never() && m.now > leaseless + time_for_a_majority(m) * 3;
-  facts.replicas_needed = m.settings.replicas_needed;
-  facts.confirming_replicas = m.settings.confirming_replicas;
-  if (m.primary_here || report.is_replica) facts.refusal = report.refusal;
-  if (m.primary_here) {
-    facts.outage = name_of(outage_after_own_loss(m));
-  }
-  facts.in_sync = report.is_replica && report.link_up && m.now - stuck_limit < m.engine.stuck_since;
+  facts.offset = candidate_offset(c.local);
+  facts.version = c.local.copy.version();
+  facts.lease_ms = leased ? static_cast<std::uint64_t>((lease_until - c.local.clock.now).ms()) : 0;
+  facts.serves = c.local.primary_here && leased;
+  facts.refuses_writes =
+      c.local.primary_here && c.local.confirmations != nullptr && c.local.confirmations->refuses;
+  const Instant leaseless = c.changes.kinship.leaseless_since();
+  facts.stalled = leaseless != Instant::never() &&
+                  c.local.clock.now > leaseless + time_for_a_majority(c.local.settings) * 3;
+  facts.replicas_needed = c.local.settings.replicas_needed;
+  facts.confirming_replicas = c.local.settings.confirming_replicas;
+  if (c.local.primary_here || report.is_replica) facts.refusal = report.refusal;
+  if (c.local.primary_here) facts.outage = name_of(outage_after_own_loss(c.local));
+  facts.in_sync =
+      report.is_replica && report.link_up && c.local.clock.now - stuck_limit < c.local.engine.stuck_since;
   facts.loading = report.loading;
   facts.syncing = report.sync_in_progress;
-  facts.leads = provider_field(m, "swim_shard_leader") == m.view.self().hex();
-  facts.majority = provider_field(m, "swim_shard_majority") != "no";
-  facts.voters = parse_voters(provider_field(m, "swim_shard_voters")).value_or(std::vector<Voter>{});
-  const auto primary = m.view.primary_of(m.view.own_shard());
+  facts.leads = c.local.provider_field("swim_shard_leader") == c.local.self().hex();
+  facts.majority = c.local.provider_field("swim_shard_majority") != "no";
+  facts.voters = parse_voters(c.local.provider_field("swim_shard_voters")).value_or(std::vector<Voter>{});
+  const auto primary = c.local.view.primary_of(c.local.shard());
   std::ranges::stable_sort(facts.voters, {}, [&](const Voter& voter) {  // as people look for them
     return std::pair(voter.node != primary, voter.role);
   });
-  for (const auto& id : m.view.members_of(m.view.own_shard())) {
-    if (const auto offset = m.view.offset(id); offset && offset->may_stand) facts.heirs.push_back(id);
+  for (const auto& id : c.local.view.members_of(c.local.shard())) {
+    if (const auto offset = c.local.view.offset(id); offset && offset->may_stand) facts.heirs.push_back(id);
   }
   facts.keys = report.keys;
-  facts.follows = cutover::is_follower(m);
-  if (const auto lag = cutover::lag(m, m.now))
+  facts.follows = c.cutover.following.is_follower();
+  if (const auto lag = c.cutover.following.lag(c.local.clock.now))
     facts.follow_lag_ms = static_cast<std::uint64_t>(lag->ms()) + 1;
-  if (!facts.serves) facts.seen = last_seen(m, facts.voters);
-  for (const auto& id : m.restart.asking ? have_confirmed(m) : std::set<NodeId>{}) {
-    if (!m.restart.answers.contains(id)) facts.awaits.push_back(id);
-  }
-  facts.fitness = fitness_to_substitute(m);
-  facts.gives_way = !went_on(m);
-  facts.moves = own_moves(m);
-  facts.lacks_tcp = ids_of(provider_field(m, "swim_not_reached_by_tcp"));
-  facts.lacks_udp = ids_of(provider_field(m, "swim_not_reached_by_udp"));
-  for (std::size_t slot = 0; m.primary_here && slot < slot_count; ++slot) {
-    if (m.table.owner[slot] == RoutingTable::unowned && m.counts.keys[slot] > 0) facts.keeps.set(slot);
+  if (!facts.serves) facts.seen = last_seen(c.local, facts.voters);
+  facts.awaits = c.changes.restart.awaited_holders();
+  facts.fitness = c.changes.substitution.fitness();
+  facts.gives_way = !c.changes.kinship.went_on();
+  facts.moves = own_moves(c);
+  facts.lacks_tcp = ids_of(c.local.provider_field("swim_not_reached_by_tcp"));
+  facts.lacks_udp = ids_of(c.local.provider_field("swim_not_reached_by_udp"));
+  for (std::size_t slot = 0; c.local.primary_here && slot < slot_count; ++slot) {
+    if (c.local.table.owner[slot] == RoutingTable::unowned && c.local.counts.keys[slot] > 0)
+      facts.keeps.set(slot);
   }
   return facts;
 }
 
-Cluster gather(const Machine& m, const std::map<NodeId, Facts>& facts, bool asked) {
-  const ToldHealth health(m);
+Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool asked) {
+  const ToldHealth health(c.local.view);
   Cluster cluster;
-  cluster.at_ms = (m.now + m.settings.wall_offset).ns / 1'000'000;
-  cluster.full_coverage = m.settings.require_full_coverage;
-  cluster.clear_bus = m.settings.clear_bus;
+  cluster.at_ms = c.local.unix_ms(c.local.clock.now);
+  cluster.full_coverage = c.local.settings.require_full_coverage;
+  cluster.clear_bus = c.local.settings.clear_bus;
   cluster.asked = asked;
-  cluster.slotless = m.table.slotless;
-  const bool has_slots = cluster_has_slots(m);
-  if (!has_slots) cluster.set_waits = m.set.told;
-  if (const auto standby = cutover::standby(m)) {
+  cluster.policy = c.local.table.policy;
+  const bool has_slots = c.local.cluster_has_slots();
+  if (!has_slots) cluster.set_waits = c.policy.formation_obstacle();
+  if (const auto standby = c.cutover.assessor.standby()) {
     cluster.source = standby->source_answers ? Cluster::Source::answers : Cluster::Source::silent;
     cluster.unfollowed = standby->unfollowed;
   }
-  cluster.warnings = m.settings.warnings;
-  for (auto& warning : cutover::fence_warnings(m)) cluster.warnings.push_back(std::move(warning));
-  const auto known = m.view.members().size();
-  cluster.learning = known > 1 && m.now < m.status.settled_at;
-  if (m.settings.shards > 0) {
-    cluster.forms_with = grants_needed(static_cast<std::size_t>(m.settings.shards),
-                                       static_cast<std::size_t>(m.settings.replicas), known);
+  cluster.warnings = c.local.settings.warnings;
+  for (auto& warning : c.cutover.fencing.warnings()) cluster.warnings.push_back(std::move(warning));
+  const auto known = c.local.view.members().size();
+  cluster.learning = known > 1 && c.events.is_learning();
+  if (c.local.settings.shards > 0) {
+    cluster.forms_with = grants_needed(static_cast<std::size_t>(c.local.settings.shards),
+                                       static_cast<std::size_t>(c.local.settings.replicas), known);
   }
-  std::map<ShardId, SlotSet> slots;
-  std::map<ShardId, std::size_t> first_slot;
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
-    const auto owner = m.table.owner[slot];
-    if (owner == RoutingTable::unowned) continue;
-    slots[m.table.routes[owner].shard].set(slot);
-    first_slot.emplace(m.table.routes[owner].shard, slot);
-  }
-  for (const auto& [id, members] : m.view.shards()) {
+  auto slots = c.local.slots_by_shard();
+  for (const auto& [id, members] : c.local.view.shards()) {
     Shard shard;
     shard.id = id;
     shard.slots = slots[id];
-    const auto primary = m.view.primary_of(id);
+    const auto primary = c.local.view.primary_of(id);
     shard.has_primary = primary.has_value();
     for (const auto& member : members)
-      shard.nodes.push_back(node_of(m, *m.view.member(member), health, facts));
+      shard.nodes.push_back(node_of(c, *c.local.view.member(member), health, facts));
     for (auto& node : shard.nodes) {
-      node.arbiter = is_arbiter(m, node.id);
+      node.arbiter = c.local.says(node.id, &NodeInfo::arbiter);
       if (node.arbiter && shard.slots.any())
         cluster.warnings.push_back(node.address + " " + std::string(arbiter_with_data));
-      const bool is_left_out = cluster.slotless && has_slots && shard.slots.none();
-      if (is_left_out && node.facts && node.facts->keys > 0 && m.settings.follow.empty())
+      const bool is_left_out = cluster.policy.has_one_shard && has_slots && shard.slots.none();
+      if (is_left_out && node.facts && node.facts->keys > 0 && c.local.settings.follow.empty())
         cluster.warnings.push_back(node.address +
                                    " has keys that are not the set's, and serves nothing: after FLUSHALL "
                                    "there it becomes a replica");
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });
-    if (const auto* last = m.view.global().value(failover_key(id))) shard.failover = decode_event(*last);
-    if (const auto* last = m.view.global().value(dropped_key(id))) shard.dropped = decode_event(*last);
+    if (const auto* last = c.local.view.global().value(failover_key(id)))
+      shard.failover = decode_event(*last);
+    if (const auto* last = c.local.view.global().value(dropped_key(id))) shard.dropped = decode_event(*last);
     cluster.shards.push_back(std::move(shard));
   }
-  std::ranges::stable_sort(cluster.shards, {}, [&](const Shard& shard) {
-    const auto found = first_slot.find(shard.id);
-    return found == first_slot.end() ? std::size_t{slot_count} : found->second;
-  });
+  std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
   if (asked) discount_dead_voters(cluster);
   return cluster;
 }

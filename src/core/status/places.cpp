@@ -25,7 +25,7 @@ std::string third_place(const Cluster& cluster, const Finding& finding) {
   if (has_three(cluster, zone ? &Node::zone : &Node::machine))
     return "votes move elsewhere within seconds, if servers there answer: look again";
   const std::string where = zone ? "in a third zone" : "on a third machine";
-  if (cluster.slotless)
+  if (cluster.policy.has_one_shard)
     return "start a server with this configuration " + where + ", and swim.arbiter yes if it is only to vote";
   return "add an empty server " + where + ", which then votes: valkey-cli --cluster add-node <host:port> " +
          finding.nodes.front()->address;

@@ -1,9 +1,9 @@
 // The same as status_text.cpp and the text of events, for programs. Names stay (docs/monitoring.md).
 #include <array>
 
+#include "core/protocol/json.hpp"
 #include "core/status/advice.hpp"
-#include "core/status/json.hpp"
-#include "core/status/status.hpp"
+#include "core/status/cluster_status.hpp"
 
 namespace vswim::core::status {
 

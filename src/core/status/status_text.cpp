@@ -5,7 +5,7 @@
 #include <set>
 
 #include "core/status/advice.hpp"
-#include "core/status/status.hpp"
+#include "core/status/cluster_status.hpp"
 
 namespace vswim::core::status {
 
@@ -144,7 +144,7 @@ std::string status_text(const Cluster& cluster) {
       add_shard(text, cluster, shard, width);
     } else {
       if (!std::exchange(empty, true))
-        text += cluster.slotless ? "\nwithout its data\n" : "\nwithout slots\n";
+        text += cluster.policy.has_one_shard ? "\nwithout its data\n" : "\nwithout slots\n";
       add_nodes(text, shard, width);
     }
   }

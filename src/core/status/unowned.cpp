@@ -49,7 +49,7 @@ bool keeps_keys(const Shard& shard) {
 
 // Where their keys are; the others to the shard that has least.
 std::string way_to_assign(const Cluster& cluster) {
-  if (cluster.slotless) {
+  if (cluster.policy.has_one_shard) {
     if (cluster.set_waits.empty()) {
       return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if all of its former "
              "servers are forgotten, begin anew: " +
@@ -87,8 +87,8 @@ std::string way_to_assign(const Cluster& cluster) {
 }  // namespace
 
 std::string remedy_of_unowned(const Cluster& cluster) {
-  const bool may_be_replaced =
-      !cluster.slotless && cluster.unowned().all() && std::ranges::any_of(cluster.shards, keeps_keys);
+  const bool may_be_replaced = cluster.policy.can_be_demoted && cluster.unowned().all() &&
+                               std::ranges::any_of(cluster.shards, keeps_keys);
   return (may_be_replaced ? "if a standby has taken over, assign no slots here, and make this cluster follow "
                             "it with SWIM.FOLLOW DEMOTE. Otherwise "
                           : "") +

@@ -197,4 +197,11 @@ std::uint64_t ClusterView::epoch_of(const ShardId& id) const {
 
 ClaimNumber ClusterView::claim_seen(Slot slot) const { return claims_seen_[slot]; }
 
+ToldHealth::ToldHealth(const ClusterView& view) {
+  const auto& members = view.members();
+  const auto heard = std::ranges::count_if(
+      members, [](const auto& entry) { return entry.second.health != contract::Health::fail; });
+  sure_ = 2 * static_cast<std::size_t>(heard) >= members.size();
+}
+
 }  // namespace vswim::core

@@ -95,4 +95,17 @@ class ClusterView {
   std::vector<ClaimNumber> claims_seen_ = std::vector<ClaimNumber>(slot_count);
 };
 
+// A member's health in a node's words. FAIL is the word of a majority natively: who hears less than half of
+// the members may itself be the one that is cut off, and says `fail?`.
+class ToldHealth {
+ public:
+  explicit ToldHealth(const ClusterView& view);
+  contract::Health of(const contract::Member& member) const {
+    return member.health == contract::Health::fail && !sure_ ? contract::Health::pfail : member.health;
+  }
+
+ private:
+  bool sure_;
+};
+
 }  // namespace vswim::core

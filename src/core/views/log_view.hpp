@@ -80,14 +80,14 @@ class LogView {
   const std::map<JobId, Logged<ExportRegister>>& exports() const { return exports_; }
   const std::map<JobId, Logged<ImportRegister>>& imports() const { return imports_; }
   const std::optional<Logged<FormationWord>>& formation() const { return formation_; }
-  // Which replicas have every write that was confirmed to a client (failover/in_sync.hpp); none: nobody asked.
+  // Which replicas have every write that was confirmed to a client (failover/confirmer.hpp); none: nobody asked.
   const std::optional<Logged<InSyncList>>& in_sync() const { return in_sync_; }
   // The shard went on without data after a restart, and nobody has written since. The value is the version of the empty file that
   // its primary had loaded, which is unknown if there was none.
   const std::optional<DataVersion>& went_on_empty() const { return went_on_empty_; }
   // A version that a primary reached while a replica was down (failover/missed_writes.hpp); it may be unknown.
   const DataVersion& served() const { return served_; }
-  // Which keys MIGRATE moved last, or was about to (slots/moving_keys.hpp).
+  // Which keys MIGRATE moved last, or was about to (slots/leaving_keys.hpp).
   const std::optional<Logged<MovingKeys>>& moving_keys() const { return moving_keys_; }
   // Slots that come, or came, from a primary of another cluster.
   const std::optional<Logged<cutover::CutoverRecord>>& cutover() const { return cutover_; }

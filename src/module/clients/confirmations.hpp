@@ -1,6 +1,6 @@
 // Replies that leave only when no failover can lose what they tell: for connections that asked for it, and with
 // swim.min-sync-replicas for all others. Core says up to which offset of the replication stream that is so
-// (core/failover/in_sync.hpp). A turn of the event loop is confirmed as a whole: what ran in it is in the stream by
+// (core/failover/confirmer.hpp). A turn of the event loop is confirmed as a whole: what ran in it is in the stream by
 // the time the loop sleeps.
 #pragma once
 

@@ -16,7 +16,7 @@ namespace {
 
 // Between one data set and a cluster.
 std::string refusal_for_keys(const CommandContext& context, const Arguments& a) {
-  if (context.routing.slotless) {
+  if (context.routing.policy.has_all_databases) {
     const std::string keys = a.has(1, "enable") ? other_databases(context.api, context.ctx) : "";
     return keys.empty() ? ""
                         : "ERR a cluster has database 0 only, and there are other keys: " + keys +

@@ -8,7 +8,7 @@ namespace vswim::module {
 
 bool config_concerns_cluster(const core::RoutingTable& table, const Arguments& arguments) {
   if (arguments.has(1, "rewrite") || arguments.has(1, "resetstat")) return true;
-  for (int i = 2; !table.slotless && arguments.has(1, "get") && i < arguments.count; ++i) {
+  for (int i = 2; table.policy.presents_cluster && arguments.has(1, "get") && i < arguments.count; ++i) {
     if (concerns_rewritten_config(arguments[i])) return true;
   }
   return false;

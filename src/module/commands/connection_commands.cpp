@@ -86,7 +86,7 @@ bool before_client(Filter& filter, const Call& call) {
     }
     if (confirmed) call.client.readonly = false;
     if (chooses) call.client.confirms = confirmed ? ClientState::Confirms::yes : ClientState::Confirms::no;
-    if (arguments.has(i, "redirect") && !filter.table.slotless)
+    if (arguments.has(i, "redirect") && filter.table.policy.presents_cluster)
       filter.api.CommandFilterArgReplace(arguments.filter, i, filter.api.make("moved"));
   }
   filter.tracking.on_client(arguments.filter, call.client, arguments.count);
@@ -110,13 +110,16 @@ void answer_client_list(const CommandContext& context, Ctx* ctx, const std::vect
   for (std::size_t i = 1; i < words.size(); ++i) {
     const std::string_view option = api.text(words[i - 1]), value = api.text(words[i]);
     const bool of_database = equal_ignoring_case(option, "db") || equal_ignoring_case(option, "not-db");
-    asked.add(of_database && !context.routing.slotless && is_other_database(value) ? no_database : value);
+    asked.add(of_database && !context.routing.policy.has_all_databases && is_other_database(value)
+                  ? no_database
+                  : value);
   }
   const Reply reply(api, api.Call(ctx, "CLIENT", "vE", asked.data(), asked.size()));
   if (reply.failed()) {
     constexpr std::string_view databases = "DB number should be between 0 and ";
     std::string error(reply.get() ? reply.text() : "ERR CLIENT LIST failed");
-    if (const std::size_t at = error.find(databases); at != error.npos && !context.routing.slotless)
+    if (const std::size_t at = error.find(databases);
+        at != error.npos && !context.routing.policy.has_all_databases)
       error.replace(at + databases.size(), error.npos, "0");
     return void(api.ReplyWithError(ctx, error.c_str()));
   }

@@ -31,17 +31,17 @@ void InfoCommand::answer(Ctx* ctx, const std::vector<String*>& words) {
     return void(reply.get() ? api_.ReplyWithCallReply(ctx, reply.get())
                             : api_.ReplyWithError(ctx, "ERR INFO failed"));
   }
-  const bool slotless = filter_.table.slotless;
+  const bool is_plain = !filter_.table.policy.presents_cluster;
   const bool slots_wait =
       std::ranges::find(filter_.table.mode, core::SlotMode::fenced) != std::ranges::end(filter_.table.mode);
   std::string text = filter_.statistics.rewrite(
-      slotless ? rewrite_info_of_set(reply.text(), role_instead(filter_), filter_.table.hands_over)
+      is_plain ? rewrite_info_of_set(reply.text(), role_instead(filter_), filter_.table.hands_over)
                : rewrite_info(reply.text(), slots_wait));
   if (const auto& table = filter_.table;
-      slotless && table.replica_here && table.own_route != core::RoutingTable::unowned)
+      is_plain && table.replica_here && table.own_route != core::RoutingTable::unowned)
     announce_primary(text, table.routes[table.own_route]);
   constexpr std::string_view cluster_info = "# Cluster Info\r\n";  // since 9.1; empty outside of cluster mode
-  if (const auto at = text.find(cluster_info); at != text.npos && !slotless)
+  if (const auto at = text.find(cluster_info); at != text.npos && !is_plain)
     text.insert(at + cluster_info.size(), cluster_info_());
   constexpr std::string_view evicted = "\r\nevicted_clients:";
   if (const auto at = text.find(evicted); at != text.npos && filter_.counters.evicted > 0) {
@@ -64,7 +64,7 @@ void InfoCommand::add_section(InfoCtx* info, bool crash_report) const {
   const Duration left = table.lease_until - runtime::instant_now();
   const auto& fence = filter_.fence.counters();
   const auto& routed = filter_.router.counters();
-  text("slots", table.slotless ? "no" : "yes");
+  text("slots", table.policy.routes_by_slot ? "yes" : "no");
   text("role", filter_.situation.arbiter ? "arbiter"
                : table.primary_here      ? "primary"
                : table.replica_here      ? "replica"

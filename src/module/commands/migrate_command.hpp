@@ -1,4 +1,4 @@
-// MIGRATE out of a slot whose keys are named to the other side before they go (core/slots/moving_keys.hpp): it waits
+// MIGRATE out of a slot whose keys are named to the other side before they go (core/slots/leaving_keys.hpp): it waits
 // until that is done, and runs in the server then.
 #pragma once
 

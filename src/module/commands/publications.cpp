@@ -26,7 +26,7 @@ const std::vector<Audience::Copy>& Publications::copies(bool shard) {
 }
 
 void Publications::on_published(String** words, bool shard) {
-  if (!node_ || table_.slotless) return;
+  if (!node_ || !table_.policy.relays_messages) return;
   const auto& to = copies(shard);
   if (to.empty()) return;
   Published published{shard, false, std::string(api_.text(words[1])), std::string(api_.text(words[2]))};

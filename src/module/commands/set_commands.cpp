@@ -53,7 +53,7 @@ bool before_exec_in_set(Filter& filter, const Call& call) {
 }
 
 std::string_view role_instead(const Filter& filter) {
-  if (!filter.table.slotless || filter.situation.native_replica ||
+  if (filter.table.policy.routes_by_slot || filter.situation.native_replica ||
       core::leads_set(filter.table, runtime::instant_now()))
     return {};
   return filter.situation.arbiter ? "arbiter" : "none";

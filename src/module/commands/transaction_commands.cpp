@@ -130,10 +130,10 @@ bool may_free_who_asks(const Filter& filter, const Command& command) {
 std::string refusal_to_queue(Filter& filter, const Call& call) {
   const Command& command = call.command;
   if (command.no_multi) return no_multi_text(filter.api, command);
-  const bool selects = command.special == Special::select && filter.table.slotless;
+  const bool selects = command.special == Special::select && filter.table.policy.has_all_databases;
   if ((!command.plain && belongs_to_connection(command.name)) || selects ||
       may_free_who_asks(filter, command)) {
-    if (filter.table.slotless && !filter.confirms(call.client))
+    if (!filter.table.policy.routes_by_slot && !filter.confirms(call.client))
       filter.hang_up(call.client);  // but for a hand-over it would run
     std::string name = command.name;
     std::replace(name.begin(), name.end(), '|', ' ');

@@ -111,7 +111,7 @@ bool Fence::before_sleep(const core::RoutingTable& table, Instant now) {
 
 void Fence::watch_pause(const core::RoutingTable& table) {
   const bool was_paused = std::exchange(paused_, api_.writes_are_paused());
-  if ((was_paused || paused_) && table.slotless && table.served[0]) window_.served(table);
+  if ((was_paused || paused_) && !table.policy.routes_by_slot && table.served[0]) window_.served(table);
 }
 
 void Fence::cut_off() {

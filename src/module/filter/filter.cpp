@@ -79,7 +79,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
     return specials_.in_own_transaction(*this, call);
   }
   if (!command) return;
-  if (table.slotless && !by_own_name) return in_set(call);
+  if (!table.policy.routes_by_slot && !by_own_name) return in_set(call);
   if (passes_at_once(call)) return;
   if (client->in_transaction && !in_server_transaction(api, *client))
     client->end_transaction();  // it refused MULTI
@@ -96,7 +96,7 @@ void Filter::on_own_name(const Arguments& arguments, ClientState* client) {
   const std::string name(OrderNames::behind_prefix(arguments[0]));
   if (client) drop_order_word(*client);
   const bool subcommand = is_status_question(name) || equal_ignoring_case(name, "follow");
-  if (!client || !(subcommand || (table.slotless && equal_ignoring_case(name, "cluster"))))
+  if (!client || !(subcommand || (!table.policy.routes_by_slot && equal_ignoring_case(name, "cluster"))))
     return replacement.disown(arguments, client);
   if (subcommand) api.CommandFilterArgInsert(arguments.filter, 1, api.make(name));
   api.CommandFilterArgReplace(arguments.filter, 0, api.make(api.names.of("cluster")));
@@ -212,7 +212,7 @@ bool Filter::passes_at_once(const Call& call) {
 bool Filter::is_treated(const Call& call) {
   const Command& command = call.command;
   if (command.special == Special::none) return false;
-  const SpecialCommand& special = specials_.find(command.special, table.slotless);
+  const SpecialCommand& special = specials_.find(command.special, !table.policy.routes_by_slot);
   if (special.refused && !command.has_keys()) {
     const std::string text = router.refusal_of(command, call.arguments);
     if (!text.empty()) return replacement.fail(call, text), true;

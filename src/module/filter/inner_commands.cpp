@@ -59,7 +59,7 @@ void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
 void InnerCommands::on_command(const Command& command, const Arguments& arguments) {
   const Command* actual = &command;
   if (command.container && arguments.count > 1) actual = commands_.find(arguments[0], arguments[1]);
-  if (table_.slotless) return in_set(actual ? *actual : command, arguments);
+  if (!table_.policy.routes_by_slot) return in_set(actual ? *actual : command, arguments);
   const bool ours = router_.is_answered_here(command, arguments);
   if (!actual && !ours) return;
   // What scripts may not do, or not this user's, the server refuses.

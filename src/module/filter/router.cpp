@@ -41,7 +41,7 @@ void Router::visit_keys_by_server(const Arguments& arguments, Visit visit) {
 
 Router::KeySlots Router::slots_of(const Command& command, const Arguments& arguments) {
   KeySlots found;
-  if (!command.has_keys() || table_.slotless) return found;
+  if (!command.has_keys() || !table_.policy.routes_by_slot) return found;
   const auto add = [&](int i) {
     const std::int32_t slot = core::key_slot(arguments[i]);
     if (found.slot == ClientState::no_slot) found.slot = slot;
@@ -153,7 +153,7 @@ bool Router::leaves_database(const Command& command, const Arguments& arguments)
 
 bool Router::holds(const Call& call) {
   const Instant now = runtime::instant_now();
-  if (table_.slotless)
+  if (!table_.policy.routes_by_slot)
     return decide_in_set(call.command.write || call.command.may_write, now) == Decision::hold;
   const KeySlots keys = slots_of(call.command, call.arguments);
   if (keys.cross) return false;
@@ -212,7 +212,7 @@ Verdict Router::judge(const Call& call) {
 }
 
 Verdict Router::judge(const Call& call, KeySlots keys, Instant now) {
-  if (table_.slotless) return judge_in_set(call, now);
+  if (!table_.policy.routes_by_slot) return judge_in_set(call, now);
   return keys.slot == ClientState::no_slot ? judge_keyless(call, now) : judge_keys(call, keys, now);
 }
 
@@ -283,7 +283,7 @@ Verdict Router::judge_together(core::Slot slot, const std::vector<WholeCommand>&
 }
 
 Verdict Router::judge_waiting(const ClientState& client) {
-  if (table_.slotless) return {};  // until this server steps down
+  if (!table_.policy.routes_by_slot) return {};  // until this server steps down
   core::RouteQuery query;
   query.slot = static_cast<core::Slot>(client.waiting_slot);
   query.write = client.waiting_writes;
@@ -324,12 +324,12 @@ std::string Router::text_of(const core::RouteQuery& query, Decision decision, In
 std::string Router::refusal_of(const Command& command, const Arguments& arguments) {
   std::string text;
   if (command.script) {
-    if (!table_.slotless && traits_of(command, arguments).no_cluster)
+    if (table_.policy.routes_by_slot && traits_of(command, arguments).no_cluster)
       text = "ERR Can not run script on cluster, 'no-cluster' flag is set.";
   } else if (command.special == Special::flush && situation_.native_replica && table_.awaits_cutover) {
     // With replica-read-only no the server would allow it, and a takeover would then lose all keys.
     text = "READONLY You can't write against a read only replica.";
-  } else if (const auto refused = specials_.find(command.special, table_.slotless).refused) {
+  } else if (const auto refused = specials_.find(command.special, !table_.policy.routes_by_slot).refused) {
     text = refused(api_.GetServerVersion(), arguments.words());
   }
   if (!text.empty()) ++counters_.refused;
@@ -337,7 +337,7 @@ std::string Router::refusal_of(const Command& command, const Arguments& argument
 }
 
 bool Router::is_answered_here(const Command& command, const Arguments& arguments) {
-  const auto ours = specials_.find(command.special, table_.slotless).ours;
+  const auto ours = specials_.find(command.special, !table_.policy.routes_by_slot).ours;
   return ours && ours(table_, arguments);
 }
 

@@ -21,7 +21,7 @@ void StepDown::review(Instant now) {
   const bool led = std::exchange(leads_, table_.served[0]);
   const bool follows = table_.replica_here || table_.outside;
   recent_until_ = follows ? std::min(recent_until_, now + until_all_know) : Instant::never();
-  if (table_.slotless && led && !leads_)
+  if (!table_.policy.routes_by_slot && led && !leads_)
     fence_.close_all([](const ClientState& client, const auto&) { return !operates(client); });
 }
 

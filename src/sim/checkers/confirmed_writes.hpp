@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-#include "core/failover/in_sync.hpp"
+#include "core/registers/in_sync_list.hpp"
 #include "core/registers/slots.hpp"
 #include "core/routing/routing_table.hpp"
 #include "sim/checkers/observations.hpp"

@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "base/rng.hpp"
-#include "core/core_messages.hpp"
+#include "core/messages/core_messages.hpp"
 #include "core/registers/metadata.hpp"
 #include "core/registers/slot_table.hpp"
 

@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "base/rng.hpp"
-#include "core/data/data_copy.hpp"
+#include "core/node/data_copy.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

@@ -4,8 +4,8 @@
 #include <variant>
 
 #include "cluster.hpp"
+#include "core/assembly/components.hpp"
 #include "core/failover/failover.hpp"
-#include "core/machine.hpp"
 
 using namespace vswim;
 using namespace vswim::core;
@@ -189,22 +189,23 @@ TEST_CASE("replica-validity-factor bounds the age of a replica that stands") {
 
 TEST_CASE("who stepped down is without a primary since its link was lost, not since it follows") {
   const SlotKeyCounts counts;
-  Machine m(settings_for(0), counts, Instant{} + seconds(1), Rng(1));
-  m.engine.last_role = Follow{{}, "10.0.0.2", 6379};
-  m.copy.on_serving();
-  m.copy.on_new_primary(true);
-  m.engine.last_role_at = m.now;
+  LocalNode node(settings_for(0), counts, Instant{} + seconds(1));
+  Components parts(node, Rng(1));
+  node.engine.last_role = Follow{{}, "10.0.0.2", 6379};
+  node.copy.on_serving();
+  node.copy.on_new_primary(true);
+  node.engine.last_role_at = node.clock.now;
   EngineReport report;
   report.is_replica = true;
-  m.now = m.now + seconds(2);
-  on_report(m, report);
-  CHECK(m.engine.report.down_since_ms == 2'000);  // it never had one
+  node.clock.now = node.clock.now + seconds(2);
+  parts.role.on_report(report);
+  CHECK(node.engine.report.down_since_ms == 2'000);  // it never had one
   report.link_up = true;
-  on_report(m, report);
-  m.now = m.now + seconds(600);
+  parts.role.on_report(report);
+  node.clock.now = node.clock.now + seconds(600);
   report.link_up = false;
-  on_report(m, report);
-  CHECK(m.engine.report.down_since_ms == 0);  // the server counts whole seconds
+  parts.role.on_report(report);
+  CHECK(node.engine.report.down_since_ms == 0);  // the server counts whole seconds
 }
 
 TEST_CASE("a replica that never completed a sync never stands, and says so") {

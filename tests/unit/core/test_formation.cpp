@@ -4,11 +4,10 @@
 #include <map>
 #include <set>
 
-#include "core/core_messages.hpp"
-#include "core/formation/formation.hpp"
 #include "core/formation/places.hpp"
 #include "core/formation/shares.hpp"
-#include "core/machine.hpp"
+#include "core/messages/core_messages.hpp"
+#include "core/node/peers.hpp"
 #include "core/placement/replica_places.hpp"
 #include "core/registers/formation.hpp"
 
@@ -229,14 +228,14 @@ TEST_CASE("a leaver makes one move for each shard, even if gossip still lists it
 TEST_CASE("a server has the place of a lost one when it came later and nobody else announces that name") {
   const SlotKeyCounts counts;
   const auto at = [](int s) { return Instant{} + seconds(s); };
-  Machine m(Settings{}, counts, at(1), Rng(1));
+  LocalNode local(Settings{}, counts, at(1));
   contract::MembershipChanged view{id_of<NodeId>(1), id_of<ShardId>(1), {}};
   const auto add = [&](std::uint8_t number, const std::string& hostname) -> contract::Member& {
     NodeInfo info;
     info.port = 6379;
     info.hostname = hostname;
-    m.view.apply(contract::Scope::global,
-                 {key_text(NodeInfoKey{id_of<NodeId>(number)}), node_info_text(info), {}});
+    local.view.apply(contract::Scope::global,
+                     {key_text(NodeInfoKey{id_of<NodeId>(number)}), node_info_text(info), {}});
     auto& member = view.members.emplace_back();
     member.id = id_of<NodeId>(number);
     member.shard = id_of<ShardId>(number);
@@ -244,10 +243,9 @@ TEST_CASE("a server has the place of a lost one when it came later and nobody el
     return member;
   };
   const auto look = [&](int second) {
-    m.now = at(second);
-    m.view.set_membership(view);
-    note_links(m);
-    return successor_of(m, *m.view.member(id_of<NodeId>(2))).has_value();
+    local.clock.now = at(second);
+    local.set_membership(view);
+    return replacement_of(local, *local.view.member(id_of<NodeId>(2))).has_value();
   };
   add(1, "a.example");
   const std::string name = GENERATE("b.example", "a.example");  // of its own, or everybody's
@@ -263,41 +261,39 @@ TEST_CASE("a server has the place of a lost one when it came later and nobody el
 
 TEST_CASE("of servers that speak TLS alone, one on another port has nobody's place") {
   const SlotKeyCounts counts;
-  Machine m(Settings{}, counts, Instant{} + seconds(1), Rng(1));
+  LocalNode local(Settings{}, counts, Instant{} + seconds(1));
   contract::MembershipChanged view{id_of<NodeId>(1), id_of<ShardId>(1), {}};
   const std::uint16_t lost_port = 6379, new_port = GENERATE(6379, 6380);
   for (const std::uint8_t number : {1, 2, 3}) {
     NodeInfo info;
     info.tls_port = number == 3 ? new_port : lost_port;
     info.hostname = number == 1 ? "a.example" : "b.example";
-    m.view.apply(contract::Scope::global,
-                 {key_text(NodeInfoKey{id_of<NodeId>(number)}), node_info_text(info), {}});
+    local.view.apply(contract::Scope::global,
+                     {key_text(NodeInfoKey{id_of<NodeId>(number)}), node_info_text(info), {}});
     const auto health = number == 2 ? contract::Health::fail : contract::Health::ok;
-    view.members.push_back({id_of<NodeId>(number), id_of<ShardId>(number), {}, health, {}, m.now});
+    view.members.push_back({id_of<NodeId>(number), id_of<ShardId>(number), {}, health, {}, local.clock.now});
   }
-  m.view.set_membership(view);
-  note_links(m);
-  CHECK(successor_of(m, view.members[1]).has_value() == (new_port == lost_port));
+  local.set_membership(view);
+  CHECK(replacement_of(local, view.members[1]).has_value() == (new_port == lost_port));
 }
 
 TEST_CASE("a server that was there before has nobody's place") {
   const SlotKeyCounts counts;
-  Machine m(Settings{}, counts, Instant{} + seconds(1), Rng(1));
+  LocalNode local(Settings{}, counts, Instant{} + seconds(1));
   contract::MembershipChanged view{id_of<NodeId>(1), id_of<ShardId>(1), {}};
   for (const std::uint8_t number : {1, 2, 3}) {
     NodeInfo info;
     info.port = 6379;
     info.hostname = number == 1 ? "a.example" : "b.example";
-    m.view.apply(contract::Scope::global,
-                 {key_text(NodeInfoKey{id_of<NodeId>(number)}), node_info_text(info), {}});
+    local.view.apply(contract::Scope::global,
+                     {key_text(NodeInfoKey{id_of<NodeId>(number)}), node_info_text(info), {}});
     view.members.push_back(
-        {id_of<NodeId>(number), id_of<ShardId>(number), {}, contract::Health::ok, {}, m.now});
+        {id_of<NodeId>(number), id_of<ShardId>(number), {}, contract::Health::ok, {}, local.clock.now});
   }
-  m.view.set_membership(view);
-  note_links(m);
-  m.now = Instant{} + seconds(60);
+  local.set_membership(view);
+  local.clock.now = Instant{} + seconds(60);
   view.members[1].health = contract::Health::fail;
   view.members[1].heard_at = Instant{} + seconds(20);
-  m.view.set_membership(view);
-  CHECK_FALSE(successor_of(m, view.members[1]));
+  local.view.set_membership(view);
+  CHECK_FALSE(replacement_of(local, view.members[1]));
 }

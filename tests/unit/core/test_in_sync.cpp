@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "core/core.hpp"
-#include "core/core_messages.hpp"
-#include "core/failover/in_sync.hpp"
+#include "core/messages/core_messages.hpp"
+#include "core/registers/in_sync_list.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

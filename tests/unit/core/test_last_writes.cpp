@@ -2,7 +2,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "core/core.hpp"
-#include "core/core_messages.hpp"
+#include "core/messages/core_messages.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

@@ -1,7 +1,7 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "base/rng.hpp"
-#include "core/failover/lineage.hpp"
+#include "core/views/lineage.hpp"
 
 using namespace vswim;
 using namespace vswim::core;

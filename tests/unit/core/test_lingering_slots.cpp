@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "core/core.hpp"
-#include "core/migration/migration_messages.hpp"
+#include "core/messages/migration_messages.hpp"
 #include "core/registers/metadata.hpp"
 #include "core/views/log_view.hpp"
 

@@ -2,10 +2,10 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "cluster.hpp"
+#include "core/assembly/components.hpp"
 #include "core/failover/failover.hpp"
 #include "core/failover/restart_rule.hpp"
-#include "core/failover/standing.hpp"
-#include "core/machine.hpp"
+#include "one_node.hpp"
 
 using namespace vswim;
 using namespace vswim::core;
@@ -217,37 +217,30 @@ TEST_CASE("a log that is replayed names others on the way: that does not excuse 
 
 TEST_CASE(
     "a slot that was given up is never claimed again with a lower number, also when everybody restarted") {
-  const SlotKeyCounts counts;
-  const auto shown = [&](Machine& m, std::uint64_t revision, const std::string& text) {
-    m.primary_here = true;
-    m.log.apply({1, {0, revision, {}}, true, {{"slots:0", text, {0, revision, {}}}}});
+  // Each call stands for a new process, which knows nothing but its log.
+  const auto written = [](const std::string& logged, SlotJob job) {
+    testing::OneNode primary;
+    primary.node.primary_here = true;
+    primary.commit(7, {{"slots:0", logged}});
+    EventLog events(primary.services);
+    DiscardedWrites discarded(primary.services, events);
+    SlotJobs jobs(primary.services, discarded);
+    CHECK(jobs.place_of(5).here() == job.remove[5]);
+    jobs.add(std::move(job));
+    jobs.step();
+    const auto operations = primary.services.out.take().operations;
+    REQUIRE(operations.size() == 1);
+    return std::get<contract::UpdateShardLog>(operations.front()).batch.front().value.value_or("");
   };
-  const auto written = [&](Machine& m, const SlotSet& add, const SlotSet& remove) {
-    SlotJob job;
-    job.add = add;
-    job.remove = remove;
-    change_slots(m, std::move(job), seconds(10));
-    run_slot_jobs(m);
-    REQUIRE(m.out.operations.size() == 1);
-    return *std::get<contract::UpdateShardLog>(m.out.operations.front()).batch.front().value;
-  };
-  const Instant now = Instant{} + seconds(1);
-  SlotSet five;
-  five.set(5);
-  auto before = std::make_unique<Machine>(Settings{}, counts, now, Rng(1));
-  shown(*before, 7, "4=ACTIVE/1,5=ACTIVE/6");
-  const auto after_delslots = written(*before, {}, five);
+  const auto after_delslots = written("4=ACTIVE/1,5=ACTIVE/6", {.remove = SlotSet().set(5)});
   CHECK(after_delslots == "4=ACTIVE/1,5=NONE/6");
-
-  auto fresh = std::make_unique<Machine>(Settings{}, counts, now, Rng(1));  // nothing but the log is left
-  shown(*fresh, 8, after_delslots);
-  CHECK_FALSE(fresh->log.slots().owned()[5]);
-  CHECK(written(*fresh, five, {}) == "4=ACTIVE/1,5=ACTIVE/7");
+  CHECK(written(after_delslots, {.add = SlotSet().set(5)}) == "4=ACTIVE/1,5=ACTIVE/7");
 }
 
 TEST_CASE("a server that is nobody's replica has no data of its shard for that") {
-  SlotKeyCounts counts;
-  Machine m(Settings{}, counts, Instant{}, Rng(1));
-  on_report(m, EngineReport{});  // REPLICAOF failed, or was never sent
-  CHECK_FALSE(has_copy(m));
+  const SlotKeyCounts counts;
+  LocalNode node(Settings{}, counts, Instant{});
+  Components parts(node, Rng(1));
+  parts.role.on_report(EngineReport{});  // REPLICAOF failed, or was never sent
+  CHECK_FALSE(parts.changes.eligibility.has_copy());
 }

@@ -1,8 +1,8 @@
 #include <catch2/catch_test_macros.hpp>
 
 #include "base/rng.hpp"
-#include "core/core_messages.hpp"
-#include "core/migration/migration_messages.hpp"
+#include "core/messages/core_messages.hpp"
+#include "core/messages/migration_messages.hpp"
 #include "core/migration/slot_stream.hpp"
 
 using namespace vswim;

@@ -4,7 +4,7 @@
 
 #include "base/rng.hpp"
 #include "core/status/advice.hpp"
-#include "core/status/status.hpp"
+#include "core/status/cluster_status.hpp"
 #include "core/status/verdict.hpp"
 
 using namespace vswim;

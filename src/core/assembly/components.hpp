@@ -1,0 +1,53 @@
+// Owns and connects all components. Each is given only those that are declared before it. Status, commands and Core itself use
+// their public interfaces through this.
+#pragma once
+
+#include "core/formation/formation.hpp"
+#include "core/migration/imports.hpp"
+#include "core/placement/emptied_shard.hpp"
+#include "core/placement/replica_migration.hpp"
+#include "core/placement/witness_advice.hpp"
+#include "core/role/role.hpp"
+#include "core/role/shutdown.hpp"
+#include "core/slots/arriving_keys.hpp"
+#include "core/slots/leaving_keys.hpp"
+
+namespace vswim::core {
+
+struct Components : Services {
+  Components(LocalNode& node, Rng random) : Services(node, random), node_(node) {}
+
+ private:
+  LocalNode& node_;
+
+ public:
+  EventLog events{*this};
+  Rights rights{*this, node_, events};
+  Relocation relocation{*this, rights};
+  Policy policy{*this};
+  DiscardedWrites discarded{*this, events};
+  PrimaryChanges changes{*this, events, rights, relocation, policy, discarded};
+
+  Lingering lingering{*this};
+  SlotJobs slot_jobs{*this, discarded};
+  MigrationRecords migrations{*this};
+  Exports exports{*this, slot_jobs, lingering, migrations};
+  Imports imports{*this, changes.offsets, changes.confirmer, slot_jobs, migrations};
+  SlotTaker taker{*this, changes.offsets, slot_jobs};
+  SlotGiver giver{*this, changes.offsets, slot_jobs, [this](Slot slot) { return exports.cancel(slot); }};
+  Disputes disputes{*this, changes.kinship, slot_jobs, lingering, giver};
+  LeavingKeys leaving_keys{*this, changes.confirmer};
+  ArrivingKeys arriving_keys{*this, changes.confirmer};
+
+  ReplicaMigration replica_migration{*this, policy, changes};
+  EmptiedShard emptied_shard{*this, changes, slot_jobs, taker, lingering};
+  WitnessAdvice witness_advice{*this};
+  Formation formation{*this, changes, slot_jobs, disputes, exports};
+  cutover::Cutover cutover{*this, changes, lingering, formation.newcomer};
+
+  ConfigEpoch epoch{*this};
+  Role role{*this, node_, {changes, epoch, lingering, migrations, cutover}};
+  Shutdown shutdown{*this, node_.shutdown, changes, slot_jobs, formation.rebalance};
+};
+
+}  // namespace vswim::core

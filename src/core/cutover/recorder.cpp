@@ -1,0 +1,72 @@
+#include "core/cutover/recorder.hpp"
+
+#include "core/node/source_records.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+// The topology may still have the history from before the sync, because a primary gets a new one with its first replica.
+bool replicates(const LocalNode& local, const source::Shard& shard) {
+  const auto* order = std::get_if<Follow>(&local.engine.last_role);
+  const bool has_synced =
+      order != nullptr && ServerAddress{order->host, order->port} == shard.primary && local.copy.is_current();
+  return local.engine.report.link_up && (has_synced || shard.continues(local.engine.report.history));
+}
+
+}  // namespace
+
+void Recorder::write(contract::Batch batch) {
+  if (operations_.may_follow(write_)) write_ = operations_.write_log(std::move(batch));
+}
+
+// With this record the shard can be promoted after a restart, even if the source is gone by then.
+void Recorder::record_source() {
+  const auto* shard = following_.followed_shard();
+  const auto* logged = source_record(local_);
+  if (!following_.is_follower() || !following_.leads_shard() || !machine_.is_idle() ||
+      following_.source_is_this_cluster())
+    return;
+  if (shard == nullptr) return;
+  const bool is_in_step = replicates(local_, *shard);
+  if (!is_in_step && safeguards_.why_source_is_refused().empty()) return;
+  SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, following_.demoted_to(),
+                      safeguards_.has_rejected_writes(), safeguards_.refused_history()};
+  wanted.has_served = !is_in_step && logged != nullptr && logged->has_served;
+  wanted.generation = std::max(generation(local_), following_.topology()->generation);
+  if (logged == nullptr || *logged != wanted)
+    write({local_.log_write(SourceRecord::key, record_text(wanted))});
+}
+
+bool Recorder::demote(const std::vector<ServerAddress>& servers) {
+  const auto* logged = source_record(local_);
+  const auto* cutover = cutover_record(local_);
+  following_.set_ended(false);
+  if (logged != nullptr && logged->servers == servers && !logged->has_served && cutover == nullptr)
+    return true;
+  if (!log_.slots().owns_any()) lingering_.cut_short();
+  const bool has_slots = log_.slots().owns_any() || !unserved_slots(local_).all();
+  if (has_slots || !following_.leads_shard() || !machine_.is_idle() || !operations_.may_follow(write_))
+    return false;
+  out_.warn("SWIM.FOLLOW DEMOTE: this shard follows the cluster at " + addresses_text(servers) +
+            ", whose data will replace its own");
+  contract::Batch batch{local_.log_write(
+      SourceRecord::key, record_text(SourceRecord{.servers = servers, .generation = generation(local_)}))};
+  if (cutover != nullptr) batch.push_back(local_.log_write(CutoverRecord::key, std::nullopt));
+  write_ = operations_.write_log(std::move(batch), [this](const contract::Completed& done) {
+    if (succeeded(done)) safeguards_.reset();
+  });
+  return false;
+}
+
+void Recorder::publish_copy() {
+  const std::pair log_state(log_.namespace_number(), log_.shown());
+  if (!local_.leased() || !log_.primaryship() || copied_ == log_state || !operations_.may_follow(copy_write_))
+    return;
+  contract::Batch batch;
+  local_.add_if_changed(batch, record_copy_key(local_), copy_of_records(local_));
+  if (batch.empty()) copied_ = log_state;
+  if (!batch.empty()) copy_write_ = operations_.save_gossip(std::move(batch));
+}
+
+}  // namespace vswim::core::cutover

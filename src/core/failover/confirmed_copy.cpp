@@ -1,0 +1,71 @@
+#include "core/failover/confirmed_copy.hpp"
+
+#include "core/node/peers.hpp"
+
+namespace vswim::core {
+
+bool is_listed(const LocalNode& local) {
+  return local.log.in_sync() && local.log.in_sync()->value.nodes.contains(local.self());
+}
+
+std::set<NodeId> others_listed(const LocalNode& local) {
+  auto listed = local.log.in_sync() ? local.log.in_sync()->value.nodes : std::set<NodeId>{};
+  listed.erase(local.self());
+  return listed;
+}
+
+void ConfirmedCopy::step() {
+  constexpr Duration report_interval = milliseconds(20);
+  for (const auto& node : others_listed(local_)) {
+    if (view_.member(node) == nullptr || view_.is_alive(node)) continue;
+    // This node cannot tell whether it was in that place before.
+    if (replacement_of(local_, *view_.member(node)).value_or(local_.self()) != local_.self())
+      s_.replaced.insert(node);
+  }
+  auto& catch_up = s_.catch_up;
+  if (local_.primary_here || !engine_.is_linked() || !copy_.is_current()) {
+    s_.has_caught_up = local_.primary_here || (s_.has_caught_up && !engine_.sync_in_progress);
+    return catch_up.reset();
+  }
+  // Without a list, nothing has been confirmed yet.
+  s_.has_caught_up |=
+      !log_.in_sync() || (catch_up && catch_up->target && engine_.offset >= *catch_up->target);
+  if (s_.has_caught_up) return;
+  if (!catch_up) catch_up = {now_};
+  const auto* primary = offsets_.answer(log_.primaryship()->node, catch_up->linked_at);
+  if (primary != nullptr && !catch_up->target) catch_up->target = primary->offset;
+  if (!catch_up->target) return void(offsets_.request(catch_up->linked_at));
+  if (clock_.every(report_interval, catch_up->next_report)) out_.want_report();
+}
+
+// A node that was forgotten may have it. A user who knows better uses FORCE.
+bool ConfirmedCopy::may_have_data(const NodeId& node) const {
+  return (view_.member(node) == nullptr || !view_.has_left(node)) && !s_.replaced.contains(node);
+}
+
+bool ConfirmedCopy::is_in_memory() const { return is_listed(local_) && s_.has_caught_up; }
+
+bool ConfirmedCopy::is_complete() const {
+  const bool was_saved = local_.saved && !local_.saved->own && local_.saved->shard == local_.shard();
+  return is_in_memory() ||
+         (was_saved && engine_.loaded.known() && copy_.belongs_to_shard() && is_listed(local_));
+}
+
+std::set<NodeId> ConfirmedCopy::holders() const {
+  auto listed = others_listed(local_);
+  std::erase_if(listed, [&](const NodeId& node) { return !may_have_data(node); });
+  return listed;
+}
+
+bool ConfirmedCopy::awaits_holder() const {
+  if (!VSWIM_RULE(in_sync) || !log_.in_sync() || is_complete()) return false;
+  const auto may_return = [&](const NodeId& node) { return local_.is_gone(node) && may_have_data(node); };
+  return std::ranges::any_of(holders(), may_return) ||
+         (log_.primaryship() && may_return(log_.primaryship()->node));
+}
+
+bool ConfirmedCopy::is_left_out() const {
+  return VSWIM_RULE(in_sync) && !is_listed(local_) && !holders().empty();
+}
+
+}  // namespace vswim::core

@@ -1,0 +1,47 @@
+// Knows whether this node has every confirmed write (confirmer.hpp), and which other nodes may have them. Being listed is not
+// enough. What a node loads from disk is older, and it has the rest only a moment after its link is up again.
+#pragma once
+
+#include "core/services/component.hpp"
+#include "core/services/peer_offsets.hpp"
+
+namespace vswim::core {
+
+class ConfirmedCopy : Component {
+ public:
+  ConfirmedCopy(Services& services, PeerOffsets& offsets) : Component(services), offsets_(offsets) {}
+
+  void step();
+  void reset() { s_ = {}; }
+
+  bool is_in_memory() const;
+  // The same, or it has loaded what it saved when it shut down as such a replica. Nothing is confirmed without a listed node.
+  bool is_complete() const;
+  std::set<NodeId> holders() const;  // the other listed nodes, unless they are known to have lost their data
+  bool awaits_holder() const;        // It may lack confirmed writes, and a node that has them may come back.
+  bool is_left_out() const;          // The list has others, but not this node.
+
+ private:
+  bool may_have_data(const NodeId& node) const;
+
+  struct CatchUp {
+    Instant linked_at;
+    std::optional<std::uint64_t> target{};  // what the primary had then
+    Instant next_report{};
+  };
+  PeerOffsets& offsets_;
+  struct State {
+    bool has_caught_up = false;
+    std::optional<CatchUp> catch_up;
+    std::set<NodeId> replaced;  // listed nodes that are lost with their disks
+  } s_;
+};
+
+inline bool is_list_paused(const LocalNode& local) {
+  return local.log.in_sync() && local.log.in_sync()->value.paused;
+}
+
+bool is_listed(const LocalNode& local);
+std::set<NodeId> others_listed(const LocalNode& local);
+
+}  // namespace vswim::core

@@ -1,0 +1,182 @@
+#include "core/failover/election.hpp"
+
+#include "core/node/peers.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+constexpr Duration exchange_timeout = milliseconds(80);
+constexpr Duration file_exchange_timeout =
+    seconds(5);  // as long as a restarted primary waits for a silent replica
+constexpr Duration retry_delay = milliseconds(200);
+
+bool is_lost(const ClusterView& view, const NodeId& node) {
+  return view.is_peer(node) ? !view.is_alive(node) : view.has_left(node);
+}
+
+Candidate in_sync_candidate(const LocalNode& local, const NodeId& node, std::uint64_t offset) {
+  return {node, offset, true, 0, {}, priority_of(local, node)};
+}
+
+}  // namespace
+
+// A node that the log has just named was alive to propose that, whatever was known of it before. Its lease is on its way.
+void Election::watch_primary() {
+  const auto& named = log_.primaryship();
+  const bool seems_lost = named && is_lost(view_, named->node);
+  if (!seems_lost) s_.trusts_primary_until = Instant::long_ago();
+  if (!named || std::exchange(s_.term, named->revision) == named->revision) return;
+  uses_.eligibility.end_challenge();
+  if (seems_lost) s_.trusts_primary_until = now_ + settings_.lease_ttl * 2;
+}
+
+std::optional<NodeId> Election::lost_primary() const {
+  if (!local_.is_replica_role() || view_.member(local_.self()) == nullptr) return std::nullopt;
+  const auto& primary = log_.primaryship()->node;
+  if (uses_.eligibility.is_challenging() && uses_.eligibility.has_challenged(primary)) return primary;
+  if (uses_.relocation.follows_primary() || now_ < s_.trusts_primary_until) return std::nullopt;
+  return is_lost(view_, primary) ? std::optional(primary) : std::nullopt;
+}
+
+void Election::begin(const NodeId& lost) {
+  if (std::exchange(s_.deposed, lost) != lost) {
+    s_.turns = 0;
+    const char* what = view_.is_peer(lost) ? " detected as failed" : " was removed";
+    out_.notice("failover: primary " + local_.name_of(lost) +
+                (uses_.eligibility.has_challenged(lost) ? " restarted" : what));
+  }
+  exchange();
+}
+
+void Election::exchange() {
+  s_.phase = Exchanging{now_, clock_.in(copy_.is_as_loaded() ? file_exchange_timeout : exchange_timeout)};
+}
+
+// A silent peer counts with the offset that it last published, but only for one turn, so that it cannot block the others.
+std::vector<Candidate> Election::rivals(Instant since) const {
+  std::vector<Candidate> others;
+  for (const auto& peer : local_.reachable_peers()) {
+    const auto* fresh = uses_.offsets.answer(peer, since);
+    const bool is_newer = fresh != nullptr && supersedes(fresh->version, uses_.eligibility.version());
+    if (peer == s_.deposed || (log_.in_sync() && !log_.in_sync()->value.nodes.contains(peer) && !is_newer))
+      continue;
+    const auto term = view_.info(peer) != nullptr ? view_.info(peer)->loaded_reign : 0;
+    if (fresh != nullptr && fresh->may_stand)
+      others.push_back({peer, fresh->offset, fresh->synced, term, fresh->version, priority_of(local_, peer)});
+    if (const auto known = view_.offset(peer); fresh == nullptr && known && known->may_stand && s_.turns == 0)
+      others.push_back(in_sync_candidate(local_, peer, known->offset));
+  }
+  return others;
+}
+
+// Whether a listed node may have kept running with the confirmed writes that this one may lack. If this node is not listed, a
+// listed one that has restarted also counts, unless it is known to have less.
+bool Election::another_has_confirmed(Instant since) const {
+  if (!VSWIM_RULE(in_sync) || !log_.in_sync() || uses_.confirmed.is_in_memory()) return false;
+  return std::ranges::any_of(uses_.confirmed.holders(), [&](const NodeId& node) {
+    if (node == s_.deposed) return false;  // It has said that it has restarted.
+    const auto* said = uses_.offsets.answer(node, since);
+    if (said == nullptr) return true;
+    // Listed replicas that have all just got in sync must not wait for each other.
+    if (said->synced) return !(copy_.is_current() && engine_.offset >= said->offset && is_listed(local_));
+    const bool has_nothing =
+        local_.says(node, &NodeInfo::compares_versions) && !said->may_stand && said->offset == 0;
+    const bool has_less =
+        said->version.known() ? supersedes(uses_.eligibility.version(), said->version) : has_nothing;
+    return !is_listed(local_) && !has_less;
+  });
+}
+
+// A replica waits for better ones for some turns, and then stands itself. The holder of a newer file gets more turns, because it
+// first gives the primary 3 s to come back.
+void Election::decide(Instant since) {
+  constexpr Duration turn_per_rank = milliseconds(250);
+  constexpr std::uint32_t most_turns = 8, most_turns_for_file = 24;
+  const Candidate self{local_.self(),       candidate_offset(local_),    uses_.eligibility.is_synced(),
+                       loaded_term(local_), uses_.eligibility.version(), priority_of(local_, local_.self())};
+  const auto others = rivals(since);
+  const auto rank = rank_of(self, others);
+  const auto has_newer_file = [&](const Candidate& one) {
+    return !one.synced && supersedes(one.version, self.version);
+  };
+  if (rank > 0 &&
+      s_.turns < (std::ranges::any_of(others, has_newer_file) ? most_turns_for_file : most_turns)) {
+    ++s_.turns;
+    s_.phase = Waiting{clock_.in(turn_per_rank * rank)};
+  } else if (another_has_confirmed(since) ||
+             !uses_.proposer.propose(self.node, [this](const auto& done) { on_proposed(done); })) {
+    s_.phase = Waiting{clock_.in(retry_delay)};
+  } else {
+    out_.notice("failover: standing for primary of this shard with replication offset " +
+                std::to_string(self.offset));
+    s_.phase = Proposing{};
+  }
+}
+
+void Election::on_proposed(const contract::Completed& done) {
+  if (succeeded(done)) {
+    uses_.restart.on_elected();
+    s_.phase = Idle{};
+    return out_.notice("failover: elected, the shard's log names this node primary" + revision_suffix(done));
+  }
+  uses_.restart.delay_proposals(retry_delay);
+  s_.phase = Waiting{clock_.in(retry_delay)};
+  if (done.outcome != contract::Outcome::stale)
+    out_.notice("failover: no answer from the shard's log yet (" + done.text + "), trying again");
+}
+
+void Election::step() {
+  const auto lost = lost_primary();
+  uses_.eligibility.set_primary_lost(lost.has_value());
+  if (!lost) s_.deposed.reset();
+  bool may_stand = lost && local_.engine.is_known() && !local_.is_stopping();
+  if (may_stand) {
+    const auto obstacle = uses_.eligibility.why_not_succeed();
+    if (std::exchange(s_.obstacle, obstacle) != obstacle && !obstacle.empty())
+      out_.warn("failover: this replica does not stand: " + obstacle);
+    may_stand = obstacle.empty() && !uses_.last_writes.are_arriving();
+  }
+  if (holds<Proposing>(s_.phase)) return;  // The proposal may still be committed.
+  if (!may_stand) return void(s_.phase = Idle{});
+  if (is_idle()) begin(*lost);
+  if (const auto* waiting = std::get_if<Waiting>(&s_.phase); waiting != nullptr && clock_.due(waiting->until))
+    exchange();
+  auto* exchanging = std::get_if<Exchanging>(&s_.phase);
+  if (exchanging == nullptr) return;
+  const Instant since = exchanging->since;
+  if (copy_.is_as_loaded() && peer_is_loading_files(local_))
+    exchanging->deadline = clock_.in(file_exchange_timeout);
+  const auto has_responded = [&](const NodeId& peer) {
+    return peer == s_.deposed || uses_.offsets.answer(peer, since) != nullptr;
+  };
+  if (std::ranges::all_of(local_.reachable_peers(), has_responded) || clock_.due(exchanging->deadline))
+    return decide(since);
+  uses_.offsets.request(since);
+}
+
+void Election::advise_rank() {
+  constexpr std::uint32_t never = 1'000;
+  if (!local_.engine.is_known() || view_.member(local_.self()) == nullptr) return;
+  std::uint32_t rank = never;
+  // A server that has started as a primary is likely to resume, so it should not be the last to lead the log.
+  const bool is_ready = copy_.grade() == CopyGrade::replicated || !engine_.is_replica;
+  if (local_.primary_here) {
+    rank =
+        local_.holds_writes_to_stop() ? 1 : 0;  // One that is about to stop must not become the only voter.
+  } else if (why_not_stand(engine_, is_ready, settings_).empty()) {
+    std::vector<Candidate> others;
+    for (const auto& peer : local_.shard_members()) {
+      const auto known = view_.offset(peer);
+      const bool is_primary = log_.primaryship() && log_.primaryship()->node == peer;
+      if (peer != local_.self() && known && known->may_stand && !is_primary)
+        others.push_back(in_sync_candidate(local_, peer, known->offset));
+    }
+    // It uses its published offset, so that all members compute the same order.
+    const auto own = view_.offset(local_.self());
+    rank = 1 + rank_of(in_sync_candidate(local_, local_.self(), own ? own->offset : engine_.offset), others);
+  }
+  if (std::exchange(s_.advised_rank, rank) != rank) out_.operate(contract::StandFirst{rank});
+}
+
+}  // namespace vswim::core

@@ -1,0 +1,118 @@
+#include "core/failover/eligibility.hpp"
+
+#include "core/failover/failover.hpp"
+#include "core/failover/missed_writes.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+// A replica that has only what it loaded from disk gives a lost primary this long to return with its own files.
+constexpr Duration return_time = seconds(3);
+
+// The primary has left the shard, and nobody else is in it. So no sync will ever come.
+bool is_left_alone(const LocalNode& local) {
+  return local.is_replica_role() && !local.view.is_peer(local.log.primaryship()->node) && local.only_member();
+}
+
+// The primary is gone, and no member has a copy that counts. A server that has restarted without a majority does not see its log,
+// and may never learn more than that the others are suspected.
+bool nothing_is_left(const LocalNode& local) {
+  const auto& named = local.log.primaryship();
+  const auto may_have_copy = [&](const NodeId& node) {
+    if (!named) return node != local.self() && local.view.member(node)->health == contract::Health::ok;
+    return !local.is_gone(node) && local.view.offset(node).value_or(OffsetRegister{}).may_stand;
+  };
+  return (!named || local.is_gone(named->node)) && std::ranges::none_of(local.shard_members(), may_have_copy);
+}
+
+bool was_away(const LocalNode& local) {
+  return local.copy.was_away(local.settings.lease_ttl * 2) || has_missed_writes(local);
+}
+
+}  // namespace
+
+std::uint64_t loaded_term(const LocalNode& local) {
+  return local.copy.is_as_loaded() && local.engine.report.loaded_append_only ? local.copy.version().term : 0;
+}
+
+std::uint64_t candidate_offset(const LocalNode& local) {
+  return loaded_term(local) != 0 ? local.copy.version().offset : local.engine.report.offset;
+}
+
+// A restarted primary has compared versions with this node before it is challenged.
+CopyGrade Eligibility::grade_needed() const {
+  if (is_challenging()) return grade_against_restarted(s_.challenge->is_empty);
+  if (is_left_alone(local_)) return CopyGrade::contested;
+  return now_ >= s_.lost_since + return_time ? CopyGrade::file : CopyGrade::replicated;
+}
+
+// The primary went on for a while without this replica, so its files are probably newer. It gets time to come back with them.
+bool Eligibility::awaits_newer_primary() const {
+  const auto& named = log_.primaryship();
+  if (!named || s_.lost_since == Instant::never() || now_ >= s_.lost_since + return_time) return false;
+  if (is_challenging() || is_left_alone(local_) || confirmed_.is_in_memory()) return false;
+  const auto& unlinked = local_.engine.link_lost_at;
+  const auto primary = view_.offset(named->node);
+  return unlinked && s_.lost_since > *unlinked + settings_.lease_ttl * 2 && primary &&
+         (primary->offset > engine_.offset || primary->history != engine_.history);
+}
+
+bool Eligibility::copy_counts() const {
+  const bool is_alone = is_left_alone(local_);
+  if (is_alone && (!engine_.is_replica || !log_.slots().owns_any())) return true;
+  if (was_away(local_) && !is_challenging() && !is_alone && !confirmed_.is_in_memory()) return false;
+  return copy_.grade() >= grade_needed();
+}
+
+std::string Eligibility::why_copy_does_not_count() const {
+  return is_challenging() ? why_not_replace_restarted(copy_counts())
+                          : why_not_stand(engine_, copy_counts(), settings_);
+}
+
+bool Eligibility::has_usable_file() const {
+  return why_not_stand(engine_, copy_.grade() == CopyGrade::file && !was_away(local_), settings_).empty();
+}
+
+// After a restart of the primary, the election decides whether a node that is left out may go ahead.
+bool Eligibility::lacks_confirmed() const {
+  return confirmed_.awaits_holder() || (confirmed_.is_left_out() && !is_challenging());
+}
+
+std::string Eligibility::why_not_replace_restarted(bool has_copy) const {
+  auto report = engine_;
+  report.down_since_ms = 0;  // The two copies are compared, so it does not matter how long the link was down.
+  report.sync_in_progress = false;  // That primary will not finish it.
+  return why_not_stand(report, has_copy, settings_);
+}
+
+std::string Eligibility::why_not_succeed() const {
+  const auto reason = why_copy_does_not_count();
+  if (reason.empty() && awaits_newer_primary())
+    return "it had no link to the primary, and gives it 3 s to come back";
+  if (reason.empty() && lacks_confirmed())
+    return "it may lack writes that were confirmed to clients, and a node that has them may "
+           "come back; CLUSTER FAILOVER FORCE at this node goes on without them";
+  if (reason.empty()) return "";
+  if (was_away(local_)) return "it was away while the lost primary served, and lacks what was written there";
+  if (has_usable_file() && now_ < s_.lost_since + return_time)
+    return "it has what it loaded from disk, and gives the primary 3 s to come back";
+  return reason;
+}
+
+bool Eligibility::would_succeed() const {
+  const bool is_lost = s_.lost_since != Instant::never();
+  return has_copy() && !(is_lost ? lacks_confirmed() : log_.in_sync() && !confirmed_.is_complete());
+}
+
+// A user may rely on a file whose age this node does not know, such as an append-only file that was copied here.
+std::string Eligibility::why_not_force() const {
+  return why_unusable(engine_, copy_.grade() != CopyGrade::none || copy_counts());
+}
+
+// If nothing is left, TAKEOVER lets the shard begin anew with what this node has.
+std::string Eligibility::why_not_take_over() const {
+  return engine_.loading || engine_.sync_in_progress || !nothing_is_left(local_) ? why_not_force() : "";
+}
+
+}  // namespace vswim::core

@@ -1,0 +1,93 @@
+#include "core/failover/founder.hpp"
+
+#include <iterator>
+
+#include "core/node/slot_batch.hpp"
+#include "core/node/source_records.hpp"
+
+namespace vswim::core {
+
+void Founder::found(bool by_user) {
+  const bool is_enabled = uses_.policy.is_enabled_as_cluster();
+  uses_.policy.keep_enabled(is_enabled);
+  // The saved gossip of a demoted server may be older than its demotion.
+  const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : uses_.policy.slots_to_carry();
+  const auto text = "this node founds a shard of its own with the " + std::to_string(slots.count()) +
+                    " slots of the old one. ";
+  out_.warn(by_user ? "failover: TAKEOVER without a majority: " + text +
+                          "What is left of that one is to follow; what only it has is lost"
+                    : "failover: no majority, and swim.serve-without-majority is set: " + text +
+                          "If that one serves elsewhere, what is written here is dropped when they meet");
+  const auto since_ms = local_.unix_ms(std::min(now_, uses_.kinship.leaseless_since()));
+  const bool was_primary = view_.primary_of(local_.shard()) == local_.self();
+  const Founding founding{local_.shard(), engine_.offset,  since_ms, was_primary,
+                          by_user,        copy_.version(), slots,    is_enabled};
+  const auto then = [this, founding](const contract::Completed& done) {
+    if (!succeeded(done)) return out_.warn("failover: TAKEOVER failed: " + done.text);
+    contract::Batch batch{{founding_key(local_.shard()), founding_text(founding), std::nullopt}};
+    if (founding.by_user)
+      batch.push_back(local_.gossip_write(successor_key(founding.of), local_.shard().hex()));
+    // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
+    operations_.save_gossip(std::move(batch));
+    // Any server of the old shard that is still there gets a lease to hear of it and to stop serving.
+    uses_.restart.delay_proposals(settings_.lease_ttl);
+  };
+  uses_.rights.stand_aside(operations_.move_node(contract::RemoveFromShard{{}, local_.self()}, then));
+}
+
+void Founder::name_first_primary() {
+  if (log_.primaryship() || !local_.leased() || local_.is_stopping() || !local_.only_member()) return;
+  if (!uses_.restart.may_propose()) return;
+  contract::Batch inherited;
+  if (const auto* founding = local_.lineage.founding(local_.shard())) {
+    inherited = claim_batch(local_, founding->slots);
+    if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
+    std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
+  }
+  uses_.restart.propose_self(std::move(inherited));
+}
+
+// Describes what this node has beyond the point at which the two shards parted. The server's own offset starts again when it loads
+// an append-only file, so versions count where there are any.
+std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) const {
+  const auto* parting = local_.lineage.parting(local_.shard(), winner);
+  if (parting == nullptr) return std::nullopt;
+  const DataVersion own = local_.shard() == parting->of ? copy_.version() : DataVersion{};
+  const Age age = compare(own, parting->version);
+  auto event = uses_.discarded.make_event(winner);
+  event.since_ms = std::min(parting->since_ms, event.at_ms);
+  event.bytes = engine_.offset - std::min(engine_.offset, parting->offset);
+  if (age == Age::newer)
+    event.bytes = own.offset - (own.offset > parting->version.offset ? parting->version.offset : 0);
+  return age == Age::equal || event.bytes == 0 ? std::nullopt : std::optional(event);
+}
+
+void Founder::join_winner() {
+  if (log_.primaryship() && !operations_.is_moving_node()) uses_.policy.keep_enabled(false);
+  const auto winner = uses_.kinship.winner();
+  if (!winner) return;
+  const bool by_user = uses_.kinship.winner_by_user().has_value();
+  uses_.rights.lose_lease(by_user ? "a user has founded another shard in place of this one"
+                                  : "another shard serves in place of this one");
+  // Its founder names itself only while it is the only member.
+  const auto* published = view_.shard(*winner);
+  if (!uses_.relocation.is_ready() || published == nullptr || !published->primary ||
+      !view_.primary_of(*winner))
+    return;
+  out_.warn(local_.name_of(*winner) +
+            (by_user ? " was founded in place of this one by CLUSTER FAILOVER TAKEOVER"
+                     : " serves in place of this one (swim.serve-without-majority)") +
+            ": following it");
+  // Only one server publishes the loss. It is the primary, if that is there.
+  const auto* primary = local_.is_replica_role() ? view_.member(log_.primaryship()->node) : nullptr;
+  const auto published_for =
+      primary == nullptr || primary->health != contract::Health::ok ? winner : std::nullopt;
+  uses_.relocation.join(*winner, [=, this, loss = loss_by_joining(*winner), old = local_.shard(),
+                                  was_last = local_.only_member()] {
+    if (loss) uses_.discarded.report(*loss, published_for);
+    // The record of the old shard's founding stays if later shards are related through it.
+    if (was_last && !local_.lineage.has_heirs(old)) gossip_.delete_register(founding_key(old));
+  });
+}
+
+}  // namespace vswim::core

@@ -1,0 +1,37 @@
+// Founds shards, and joins one that has replaced this node's.
+//
+// For CLUSTER FAILOVER TAKEOVER or as a substitute, this node leaves a shard that has no majority, and founds a new one with its
+// data. The new log claims the slots above every claim that the node has seen. Servers of the old shard that hear of this by gossip
+// stop serving, become replicas in the new shard, and report what they drop. Those that do not hear of it serve until they do.
+#pragma once
+
+#include "core/data/discarded_writes.hpp"
+#include "core/failover/kinship.hpp"
+#include "core/failover/restart.hpp"
+#include "core/policy/policy.hpp"
+#include "core/services/relocation.hpp"
+
+namespace vswim::core {
+
+class Founder : Component {
+ public:
+  struct Uses {
+    Rights& rights;
+    Relocation& relocation;
+    Policy& policy;
+    DiscardedWrites& discarded;
+    Restart& restart;
+    const Kinship& kinship;
+  };
+  Founder(Services& services, Uses uses) : Component(services), uses_(uses) {}
+
+  void found(bool by_user);
+  void name_first_primary();  // of a new shard, whether it replaces another or not
+  void join_winner();
+
+ private:
+  std::optional<status::Event> loss_by_joining(const ShardId& winner) const;
+  Uses uses_;
+};
+
+}  // namespace vswim::core

@@ -1,0 +1,241 @@
+#include "core/failover/restart.hpp"
+
+#include "core/node/peers.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+constexpr Duration silence_timeout = seconds(5), promise_timeout = seconds(20);
+constexpr Duration membership_delay = milliseconds(500);  // before it believes that there is nobody to ask
+
+// Another shard's data counts for nothing. Offsets may have started again since an append-only file of an earlier term was
+// written, so such a file outranks no replica that kept running.
+EngineReport came_back_with(const LocalNode& local) {
+  auto has = local.copy.belongs_to_shard() && !is_still_empty(local) ? local.engine.report : EngineReport{};
+  const auto& named = local.log.primaryship();
+  if (has.loaded_append_only && !(named && has.loaded.term == named->revision.minor)) has.loaded = {};
+  return has;
+}
+
+bool has_lost_all(const LocalNode& local) {
+  const auto has = came_back_with(local);
+  return came_back_empty(has.keys, has.loaded.offset);
+}
+
+// It shut down with all its data on disk, in the term that the log still has. Each restart begins a new term, so that what an
+// earlier shutdown has saved does not count.
+bool has_everything(const LocalNode& local) {
+  return local.saved && !has_lost_all(local) &&
+         (!VSWIM_RULE(in_sync_saved) ||
+          *local.saved == SavedPrimaryship{local.shard(), local.log.primaryship()->revision});
+}
+
+}  // namespace
+
+void Restart::on_elected() {
+  s_.was_elected = true;
+  eligibility_.end_challenge();
+}
+
+bool Restart::propose_self(contract::Batch more) {
+  constexpr Duration retry_delay = milliseconds(200);
+  const auto then = [=, this](const auto& done) {
+    succeeded(done) ? on_elected() : delay_proposals(retry_delay);
+  };
+  return proposer_.propose(local_.self(), then, std::move(more));
+}
+
+// Names this node again, and records in the same entry whether the shard goes on without data.
+bool Restart::renew(bool is_empty) {
+  if (!may_propose()) return false;
+  if (is_empty == log_.went_on_empty().has_value()) return propose_self();
+  const auto text = copy_.version().known() ? version_text(copy_.version()) : "unknown";
+  return propose_self({local_.log_write(empty_key, is_empty ? std::optional(text) : std::nullopt)});
+}
+
+// The new term keeps a replica from taking over that was asked long ago and has been frozen since.
+void Restart::resume(Asking& asking, const char* reason) {
+  asking.resumes_because = reason;
+  if (!VSWIM_RULE(restart_renews)) return serve();
+  // A file without keys may be older than the data of a replica that has not responded.
+  const auto is_silent = [&](const NodeId& node) {
+    return node != local_.self() && !s_.responses.contains(node);
+  };
+  const bool is_empty =
+      has_lost_all(local_) || (engine_.keys == 0 && std::ranges::any_of(local_.shard_members(), is_silent));
+  if (!renew(is_empty)) asking.resumes_because = nullptr;
+}
+
+void Restart::serve() {
+  if (const auto* asking = std::get_if<Asking>(&s_.phase);
+      asking != nullptr && asking->resumes_because != nullptr)
+    out_.notice(std::string("restart: resuming as primary: ") + asking->resumes_because);
+  s_.phase = Serving{};
+}
+
+void Restart::ask(const std::vector<NodeId>& peers) {
+  constexpr Duration interval = milliseconds(200);
+  if (!clock_.every(interval, s_.next_request)) return;
+  const auto has = came_back_with(local_);
+  const RestartNotice plain{local_.shard(), has.loaded.offset, has.keys};
+  RestartNotice versioned = plain;
+  // Serving without data makes nothing newer.
+  versioned.version = is_still_empty(local_) ? *log_.went_on_empty() : copy_.version();
+  if (copy_.version_in_ancestor().known()) {
+    versioned.version = copy_.version_in_ancestor();
+    versioned.ancestor = copy_.owner().value_or(ShardId{});
+  }
+  for (const auto& peer : peers) out_.send(peer, accepts_versions(local_, peer) ? versioned : plain);
+}
+
+std::set<NodeId> Restart::holders() const {
+  return has_everything(local_) ? std::set<NodeId>{} : confirmed_.holders();
+}
+
+// A primary with nothing to serve also waits for replicas that seem dead, because they may have what it has lost.
+std::vector<NodeId> Restart::whom_to_ask() const {
+  const auto peers = has_lost_all(local_) ? local_.shard_members() : local_.reachable_peers();
+  auto nodes = holders();
+  nodes.insert(peers.begin(), peers.end());
+  nodes.insert(view_.may_be_leased().begin(), view_.may_be_leased().end());
+  // Servers of a shard that this one has replaced are about to join it, and may have more than this server has loaded.
+  for (const auto& [id, member] : view_.members()) {
+    if (view_.is_alive(id) && local_.lineage.descends_from(local_.shard(), member.shard)) nodes.insert(id);
+  }
+  nodes.erase(local_.self());
+  return {nodes.begin(), nodes.end()};
+}
+
+RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& peers) const {
+  const auto has = came_back_with(local_);
+  const auto keepers = holders();
+  const auto is_silent = [&](const NodeId& node) { return !s_.responses.contains(node); };
+  RestartView view{has.keys,
+                   has.loaded.offset,
+                   {},
+                   static_cast<std::size_t>(std::ranges::count_if(peers, is_silent)),
+                   now_ >= asking.since + silence_timeout,
+                   VSWIM_RULE(in_sync_restart) && std::ranges::any_of(keepers, is_silent)};
+  for (const auto& peer : peers) {
+    if (is_silent(peer)) continue;
+    view.answers.push_back(s_.responses.at(peer));
+    // A replica that has promised to stand and has not by now is prevented from it. An empty primary waits for it all the same,
+    // and every primary waits for one that has the confirmed writes.
+    const auto promise = asking.promised.find(peer);
+    const bool is_overdue = promise != asking.promised.end() &&
+                            now_ >= promise->second + promise_timeout + settings_.lease_ttl * 4;
+    if (is_overdue && view.keys > 0 && !keepers.contains(peer)) view.answers.back().stands = false;
+  }
+  if (peers.empty() && now_ < asking.since + membership_delay) view.unanswered = 1;
+  return view;
+}
+
+bool Restart::is_known_empty(const NodeId& peer) const {
+  const auto found = s_.responses.find(peer);
+  return found != s_.responses.end() && !found->second.stands &&
+         !(found->second.has_copy && found->second.keys > 0);
+}
+
+// Until the first write, a replica that returns with data takes over instead of being wiped by a sync. The first write begins a
+// new term, so that a replica that was asked before cannot take over any more.
+void Restart::ask_returning_replicas() {
+  if (engine_.keys > 0) return void(log_.primaryship()->fenced || renew(false));
+  // A replica may have more after its next start.
+  std::erase_if(s_.responses, [&](const auto& one) { return !view_.is_alive(one.first); });
+  auto peers = local_.reachable_peers();
+  std::erase_if(peers, [&](const NodeId& peer) { return is_known_empty(peer); });
+  if (!peers.empty()) ask(peers);
+}
+
+// A server may be back before the cluster knows that it is alive, so FAIL says nothing here.
+bool Restart::would_wipe(const ServerAddress& server) const {
+  if (!is_still_empty(local_) || !VSWIM_RULE(wipe)) return false;
+  auto suspects = members_at(local_, server, false);
+  if (suspects.empty()) suspects = local_.shard_members();  // It may have announced any address.
+  return std::ranges::any_of(
+      suspects, [&](const NodeId& node) { return node != local_.self() && !is_known_empty(node); });
+}
+
+void Restart::step() {
+  if (!local_.is_named()) {
+    s_.saw_other_primary |= local_.is_replica_role();
+    s_.phase = Waiting{};
+    return s_.responses.clear();
+  }
+  if (may_serve()) return log_.went_on_empty() ? ask_returning_replicas() : void();
+  // A log that is replayed names other primaries on the way. This node has their data only if it was in sync with one.
+  if (s_.was_elected || (s_.saw_other_primary && copy_.is_current())) return serve();
+  auto* asking = std::get_if<Asking>(&s_.phase);
+  if (proposer_.is_busy()) {  // Its completion tells whether this process has written the register.
+    if (asking != nullptr && asking->resumes_because == nullptr) s_.phase = Waiting{};
+    return;
+  }
+  // The log has not accepted the new term.
+  if (asking != nullptr && std::exchange(asking->resumes_because, nullptr) != nullptr) s_.next_request = now_;
+  if (!local_.leased() || !local_.engine.is_known() || engine_.loading) return void(s_.phase = Waiting{});
+  if (asking == nullptr) {
+    asking = &s_.phase.emplace<Asking>(Asking{now_});
+    s_.next_request = now_;
+    s_.responses.clear();
+    out_.notice("restart: this node was primary, asking its replicas before it serves again");
+  }
+  step_asking(*asking);
+}
+
+void Restart::step_asking(Asking& asking) {
+  // The timeouts count from the moment at which every replica is able to respond.
+  if (peer_is_loading_files(local_) && !has_everything(local_)) {
+    asking.since = now_;
+    asking.promised.clear();
+    asking.loading_note(
+        out_, NoteLevel::notice,
+        "restart: waiting for a replica that is loading its files, which may be newer. CLUSTER FAILOVER "
+        "FORCE at this node serves at once");
+  }
+  const auto peers = whom_to_ask();
+  ask(peers);
+  const auto view = view_of(asking, peers);
+  const auto verdict = judge_restart(view);
+  if (verdict == RestartVerdict::resume)
+    return resume(asking, s_.responses.empty() ? "no replica answers" : "no replica stands");
+  if (verdict == RestartVerdict::stay_down && !std::exchange(s_.stays_down, true))
+    out_.warn(
+        "restart: this node came back empty while a replica holds data but may not stand: the shard "
+        "stays down; fail over to that replica by hand");
+  if (verdict != RestartVerdict::wait || !view.keeper_silent || !view.patience_over) return;
+  std::string silent;
+  for (const auto& node : awaited_holders()) silent += (silent.empty() ? "" : ", ") + local_.name_of(node);
+  asking.waiting_note(out_, NoteLevel::warning,
+                      "restart: waiting for " + silent +
+                          ", which may have writes that were confirmed to clients and are not here. "
+                          "CLUSTER FAILOVER FORCE at this node serves without them");
+}
+
+bool Restart::resume_by_force() {
+  auto* asking = std::get_if<Asking>(&s_.phase);
+  if (asking == nullptr || local_.is_replica_role() || !local_.leased()) return false;
+  resume(*asking, "a user says so");
+  return true;
+}
+
+void Restart::on_message(const NodeId& from, const RestartAnswer& response) {
+  auto* asking = std::get_if<Asking>(&s_.phase);
+  if ((asking == nullptr && !log_.went_on_empty()) || !local_.speaks_for_own(from, response.shard)) return;
+  s_.responses[from] = response;
+  if (asking != nullptr && response.stands) asking->promised.try_emplace(from, now_);
+}
+
+std::vector<NodeId> Restart::awaited_holders() const {
+  std::vector<NodeId> nodes;
+  for (const auto& node : holds<Asking>(s_.phase) ? confirmed_.holders() : std::set<NodeId>{}) {
+    if (!s_.responses.contains(node)) nodes.push_back(node);
+  }
+  return nodes;
+}
+
+const char* Restart::state_text() const {
+  return holds<Asking>(s_.phase) ? "asking-replicas" : s_.stays_down ? "stays-down" : "done";
+}
+
+}  // namespace vswim::core

@@ -1,0 +1,123 @@
+#include "core/formation/rebalance.hpp"
+
+#include "core/data/destruction.hpp"
+#include "core/placement/picture.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+constexpr Duration taker_timeout = seconds(10);
+
+std::size_t replicas_per_shard(const LocalNode& local) {
+  return static_cast<std::size_t>(local.settings.replicas);
+}
+
+// Returns as many of the spare servers as can get all their replicas.
+std::vector<ShardId> new_shards(const LocalNode& local, const Picture& picture) {
+  const auto needed = plan_replicas(picture, replicas_per_shard(local), 1);
+  auto spare = picture.free;
+  std::erase_if(spare, [&](const PlacedServer& server) { return needed.contains(server.id); });
+  return choose_primaries(spare, spare.size() / (1 + replicas_per_shard(local)));
+}
+
+std::vector<ShardSlots> slots_of_shards(const LocalNode& local, const Picture& picture) {
+  auto slots = local.slots_by_shard();
+  std::vector<ShardSlots> shards(picture.shards.size());
+  std::ranges::transform(picture.shards, shards.begin(), [&](const auto& one) {
+    return ShardSlots{one.shard, slots[one.shard]};
+  });
+  return shards;
+}
+
+// If there are too many shards, this removes and returns those with the fewest slots.
+std::vector<ShardSlots> take_surplus(const LocalNode& local, std::vector<ShardSlots>& shards) {
+  const auto most = std::max(static_cast<std::size_t>(local.settings.shards),
+                             local.view.members().size() / (1 + replicas_per_shard(local)));
+  if (shards.size() <= most) return {};
+  std::ranges::sort(shards, std::greater<>(), [](const ShardSlots& one) { return one.slots.count(); });
+  std::vector<ShardSlots> surplus;
+  for (; shards.size() > most; shards.pop_back()) surplus.push_back(shards.back());
+  std::ranges::sort(shards, {}, &ShardSlots::shard);
+  return surplus;
+}
+
+bool all_serve(const LocalNode& local, const Picture& picture) {
+  return local.table.cluster_ok && std::ranges::all_of(picture.shards, [&](const PlacedShard& shard) {
+           const auto primary = local.view.primary_of(shard.shard);
+           return primary && local.view.member(*primary)->health == contract::Health::ok;
+         });
+}
+
+}  // namespace
+
+bool Rebalance::give(const std::vector<SlotMove>& moves, const std::string& reason) {
+  if (!settings_.migration_obstacle.empty()) return false;
+  std::vector<SlotGift> gifts;
+  for (const auto& move : moves) {
+    if (move.from != local_.shard()) continue;
+    out_.notice(reason + slots_text(move.slots) + " go to " + local_.name_of(move.to));
+    gifts.push_back({move.slots, move.to, true});
+  }
+  if (gifts.empty()) return false;
+  s_.write = exports_.begin(gifts, std::nullopt);
+  s_.gave_at = now_;
+  return true;
+}
+
+void Rebalance::tick() {
+  constexpr Duration quiet_time = seconds(5);  // More servers may be on their way, or restarting.
+  constexpr Duration retry_delay = seconds(30);
+  if (!local_.is_stopping()) s_.emptying.reset();
+  if (!changes_.policy.rebalances() || !local_.primary_here || !log_.slots().owns_any()) return;
+  const auto picture = picture_of(local_);
+  auto sharers = slots_of_shards(local_, picture);
+  const auto surplus = take_surplus(local_, sharers);
+  for (const auto& shard : new_shards(local_, picture)) sharers.push_back({shard, {}});
+  std::set<ShardId> shards;
+  for (const auto& one : sharers) shards.insert(one.shard);
+  if (std::exchange(s_.sharers, shards) != shards || !all_serve(local_, picture)) s_.sharers_since = now_;
+  const bool are_slots_moving =
+      !log_.exports().empty() || local_.has_open_import() ||
+      std::ranges::any_of(table_.mode, [](SlotMode mode) { return mode != SlotMode::stable; });
+  if (changes_.may_move() && !are_slots_moving &&
+      now_ >= std::max(s_.gave_at + retry_delay, s_.sharers_since + quiet_time))
+    give(plan_slot_moves(sharers, surplus), "rebalancing: slots ");
+}
+
+bool Rebalance::is_giving() const {
+  const auto is_alive = [&](const auto& one) {
+    return now_ < std::max(exports_.heard_at(one.first), s_.gave_at) + taker_timeout;
+  };
+  return operations_.in_flight(s_.write) || local_.has_open_import() ||
+         std::ranges::any_of(log_.exports(), is_alive);
+}
+
+bool Rebalance::give_all_away() {
+  if (!settings_.rebalance || settings_.shards == 0 || !local_.primary_here ||
+      (s_.emptying && s_.emptying->has_given_up))
+    return false;
+  if (is_giving()) return true;
+  const auto own = log_.slots().owned();
+  if (own.none() || !may_dissolve_shard(local_)) return false;
+  if (s_.emptying && s_.emptying->slots_before == own.count()) {
+    s_.emptying->has_given_up = true;
+    out_.warn("shutdown: nobody has taken slots " + slots_text(own) +
+              ": they are not served until this server is back");
+    return false;
+  }
+  const auto picture = picture_of(local_);
+  auto others = slots_of_shards(local_, picture);
+  std::erase_if(others, [&](const ShardSlots& one) { return one.shard == local_.shard(); });
+  // Other shards without their replicas suggest that the whole cluster is being shut down.
+  const auto is_complete = [&](const auto& one) {
+    return one.shard == local_.shard() || one.members.size() > replicas_per_shard(local_);
+  };
+  if (all_serve(local_, picture) && std::ranges::all_of(picture.shards, is_complete) &&
+      give(plan_slot_moves(others, {{local_.shard(), own}}),
+           "shutdown: nobody else has this shard's data. Before this server ends, slots "))
+    s_.emptying = {own.count()};
+  return s_.emptying && now_ < s_.gave_at + taker_timeout;
+}
+
+}  // namespace vswim::core

@@ -1,0 +1,77 @@
+#include "core/formation/replacements.hpp"
+
+#include "core/node/peers.hpp"
+#include "core/placement/picture.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+constexpr Duration usual_delay = seconds(30);  // A server that only has another address is back by then.
+
+// The primary of the first slot does what one node has to do for all.
+bool acts_for_cluster(const LocalNode& local) {
+  return local.primary_here && local.owner_of(0) == local.shard();
+}
+
+}  // namespace
+
+bool Replacements::is_replaced(const NodeId& node, Duration delay) const {
+  return failed_since_.contains(node) && now_ >= failed_since_.at(node) + delay &&
+         replacement_of(local_, *view_.member(node));
+}
+
+void Replacements::forget_replaced() {
+  constexpr std::ptrdiff_t most_failed_members = 16;
+  auto before = std::exchange(failed_since_, {});
+  for (const auto& [id, member] : view_.members()) {
+    if (member.health == contract::Health::fail)
+      failed_since_[id] = before.try_emplace(id, now_).first->second;
+  }
+  if (!acts_for_cluster(local_) || operations_.is_moving_node()) return;
+  for (auto& [id, since] : failed_since_) {
+    const auto& members = view_.members_of(view_.member(id)->shard);
+    // If no member of its shard is left, that may have given its slots away, and its servers may come back as they were. If they
+    // were forgotten, they would begin anew, and a majority of them could form a second cluster.
+    const auto is_healthy = [&](const NodeId& node) {
+      return view_.member(node)->health == contract::Health::ok;
+    };
+    if (!policy_.may_begin_anew() && !local_.says(id, &NodeInfo::arbiter) &&
+        std::ranges::none_of(members, is_healthy))
+      continue;
+    // If servers are replaced faster than the usual delay, none lives long enough to forget another, and the shard would fill up.
+    const auto failed =
+        std::ranges::count_if(members, [&](const NodeId& node) { return !view_.is_alive(node); });
+    if (!is_replaced(id, failed > most_failed_members ? Duration{} : usual_delay)) continue;
+    since = now_;  // This delays the next attempt.
+    out_.notice(local_.name_of(id) + " has lost its disk, and another server is in its place: forgotten");
+    operations_.move_node(contract::RemoveFromCluster{{}, id, false, false},
+                          [this, node = id](const auto& done) {
+                            if (succeeded(done)) gossip_.delete_register(key_text(NodeInfoKey{node}));
+                          });
+  }
+}
+
+void Replacements::begin_anew_if_all_are_lost() {
+  const auto shard = policy_.may_begin_anew() ? local_.owner_of(0) : std::nullopt;
+  if (!shard || !std::ranges::all_of(view_.members_of(*shard),
+                                     [&](const NodeId& one) { return is_replaced(one, usual_delay); }))
+    return;
+  const auto founders = policy_.founders(healthy_servers(local_), 0);
+  if (founders.empty() || std::ranges::min(founders, {}, &PlacedServer::id).id != local_.self()) return;
+  out_.warn("all servers of the set have lost their disks: it begins anew with this server's data");
+  jobs_.add({.add = SlotSet().set()});
+}
+
+// A server that has lost its disk finds nobody if it is its own only seed, and would form another cluster with the next such one.
+// If that loss has cost the majority, nobody acts for the cluster, and the remaining servers invite it. So does an arbiter, which
+// has a lease of its own even when no server with data is left.
+bool Replacements::should_invite_seeds() const {
+  const auto shard = local_.owner_of(0);
+  const auto primary = shard ? view_.primary_of(*shard) : std::nullopt;
+  if (settings_.arbiter && local_.cluster_has_slots() && (!primary || !view_.is_alive(*primary))) return true;
+  return local_.leased() ? acts_for_cluster(local_) && !failed_since_.empty()
+                         : healthy_servers(local_).size() < view_.members().size();
+}
+
+}  // namespace vswim::core

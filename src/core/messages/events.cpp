@@ -1,0 +1,212 @@
+#include "core/messages/events.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdio>
+#include <ctime>
+#include <limits>
+
+#include "base/text.hpp"
+#include "core/registers/metadata.hpp"
+
+namespace vswim::core::status {
+
+namespace {
+
+constexpr std::array<const char*, 12> names = {"started",     "joined",   "forgotten", "failed",
+                                               "back",        "failover", "slots",     "lease-lost",
+                                               "no-majority", "majority", "witness",   "dropped"};
+constexpr std::size_t nodes_max = 8;  // of an event
+constexpr std::size_t text_bytes_max = 4'096;
+constexpr std::int64_t goes_on_ms = 5'000, moves_on_ms = 600'000;
+constexpr std::uint64_t number_max = 9'000'000'000'000'000'000;
+
+std::string list_text(const Event& event) {
+  std::string text;
+  for (const auto& node : event.nodes) text += (text.empty() ? "" : ", ") + node;
+  if (event.count > event.nodes.size())
+    text += " and " + std::to_string(event.count - event.nodes.size()) + " more";
+  return text;
+}
+
+std::string seconds_text(std::uint64_t ms) {
+  std::array<char, 32> text{};
+  const int digits = ms < 100 ? 3 : 2;
+  std::snprintf(text.data(), text.size(), "%.*f s", ms < 10'000 ? digits : 0,
+                static_cast<double>(ms) / 1'000);
+  return text.data();
+}
+
+std::string slots_event_text(const Event& event) {
+  const auto what = "slots " + event.slots;
+  if (event.nodes.empty()) return what + " were given up by " + event.from;
+  return what + " went to " + list_text(event) + (event.from.empty() ? "" : " from " + event.from);
+}
+
+std::string dropped_event_text(const Event& event) {
+  const auto what = event.keys == 0 ? std::to_string(event.bytes) + " bytes of writes"
+                                    : std::to_string(event.keys) + " keys of the slots " + event.slots;
+  const auto text = list_text(event) + " gave way to " + event.from + " and dropped " + what;
+  if (!event.cause.empty()) return text + ", because " + event.cause;
+  return text + ", from about " + time_text(event.since_ms) + " to " + time_text(event.at_ms);
+}
+
+// Slots that follow each other key by key, and nodes that fail or join together.
+bool goes_on(const Event& last, const Event& next) {
+  const bool slots = next.kind == EventKind::slots;
+  const auto later = next.at_ms - last.at_ms;
+  if (last.kind != next.kind || later > (slots ? moves_on_ms : goes_on_ms)) return false;
+  if (slots) return last.nodes == next.nodes && last.from == next.from;
+  return next.kind == EventKind::joined || next.kind == EventKind::forgotten ||
+         next.kind == EventKind::failed || next.kind == EventKind::back;
+}
+
+std::optional<SlotSet> slots_of_text(std::string_view text) {
+  SlotSet slots;
+  for (const auto part : split(text, ',')) {
+    const auto range = parse_range(part);
+    if (!range) return std::nullopt;
+    for (std::uint32_t slot = range->first; slot <= range->last; ++slot) slots.set(slot);
+  }
+  return slots;
+}
+
+bool unite(Event& last, const Event& next) {
+  if (next.kind == EventKind::slots) {
+    const auto before = slots_of_text(last.slots), more = slots_of_text(next.slots);
+    if (!before || !more) return false;
+    last.slots = slots_text(*before | *more, slot_ranges_max);
+  } else {
+    for (const auto& node : next.nodes) {
+      if (std::ranges::find(last.nodes, node) != last.nodes.end()) return false;
+    }
+    last.count += next.count;
+    for (const auto& node : next.nodes) {
+      if (last.nodes.size() < nodes_max) last.nodes.push_back(node);
+    }
+  }
+  return true;
+}
+
+bool take_field(Event& event, std::string_view name, std::string_view value) {
+  const auto number = [&](auto& to) {
+    const auto parsed = parse_number(value, number_max);
+    if (parsed) to = static_cast<std::remove_reference_t<decltype(to)>>(*parsed);
+    return parsed.has_value();
+  };
+  const auto text = [&](std::string& to) {
+    to = value;
+    return true;
+  };
+  if (name == "at") return number(event.at_ms);
+  if (name == "took") return number(event.took_ms);
+  if (name == "bytes") return number(event.bytes);
+  if (name == "keys") return number(event.keys);
+  if (name == "since") return number(event.since_ms);
+  if (name == "count") return number(event.count);
+  if (name == "from") return text(event.from);
+  if (name == "slots") return text(event.slots);
+  if (name == "cause") {
+    text(event.cause);
+    std::ranges::replace(event.cause, '_', ' ');
+    return true;
+  }
+  if (name == "nodes") {
+    for (const auto node : split(value, ',')) event.nodes.emplace_back(node);
+    return event.nodes.size() <= nodes_max;
+  }
+  if (name == "kind") {
+    const auto found = std::ranges::find(names, value);
+    if (found == names.end()) return false;
+    event.kind = static_cast<EventKind>(found - names.begin());
+  }
+  return true;
+}
+
+}  // namespace
+
+const char* name_of(EventKind kind) { return names[static_cast<std::size_t>(kind)]; }
+
+std::string time_text(std::int64_t unix_ms) {
+  const std::time_t seconds = unix_ms / 1'000;
+  std::tm parts{};
+  gmtime_r(&seconds, &parts);
+  std::array<char, 32> text{};
+  const auto size = std::strftime(text.data(), text.size(), "%Y-%m-%d %H:%M:%S", &parts);
+  std::snprintf(text.data() + size, text.size() - size, ".%03d", static_cast<int>(unix_ms % 1'000));
+  return text.data();
+}
+
+std::string event_text(const Event& event) {
+  const auto who = list_text(event);
+  const bool several = event.count > 1;
+  switch (event.kind) {
+    case EventKind::started: return who + " started, and knows of little before";
+    case EventKind::joined: return who + " joined the cluster";
+    case EventKind::forgotten: return who + (several ? " were" : " was") + " forgotten";
+    case EventKind::failed: return who + " failed";
+    case EventKind::back: return who + (several ? " are" : " is") + " back";
+    case EventKind::failover:
+      return who + " took over from " + event.from + ": " + event.cause + "; " + seconds_text(event.took_ms) +
+             " without a primary";
+    case EventKind::slots: return slots_event_text(event);
+    case EventKind::lease_lost: return who + " lost its lease and stopped serving: " + event.cause;
+    case EventKind::no_majority: return "the shard of " + event.from + " lost the majority of its voters";
+    case EventKind::majority: return "the shard of " + event.from + " has a majority of its voters again";
+    case EventKind::witness:
+      return event.nodes.empty() ? "the shard of " + event.from + " has no witness any more"
+                                 : "the shard of " + event.from + " has " + who + " as witness";
+    case EventKind::dropped: return dropped_event_text(event);
+  }
+  return "";
+}
+
+std::string encode_event(const Event& event) {
+  auto text = "at=" + std::to_string(event.at_ms) + " kind=" + name_of(event.kind);
+  const auto add = [&](const char* name, const std::string& value) {
+    if (!value.empty()) text += std::string(" ") + name + "=" + value;
+  };
+  std::string nodes;
+  for (const auto& node : event.nodes) nodes += (nodes.empty() ? "" : ",") + node;
+  add("nodes", nodes);
+  add("count", event.count == 0 ? "" : std::to_string(event.count));
+  add("from", event.from);
+  auto cause = event.cause;
+  std::ranges::replace(cause, ' ', '_');
+  add("cause", cause);
+  add("slots", event.slots);
+  add("took", event.took_ms == 0 ? "" : std::to_string(event.took_ms));
+  add("bytes", event.bytes == 0 ? "" : std::to_string(event.bytes));
+  add("keys", event.keys == 0 ? "" : std::to_string(event.keys));
+  add("since", event.since_ms <= 0 ? "" : std::to_string(event.since_ms));
+  return text;
+}
+
+std::optional<Event> decode_event(std::string_view text) {
+  const auto printable = [](char c) { return c >= ' ' && c < '\x7f' && c != '"' && c != '\\'; };
+  if (text.size() > text_bytes_max || !std::ranges::all_of(text, printable)) return std::nullopt;
+  Event event;
+  bool kind = false;
+  for (const auto field : split(text, ' ')) {
+    const auto equals = field.find('=');
+    if (equals == std::string_view::npos) return std::nullopt;
+    if (!take_field(event, field.substr(0, equals), field.substr(equals + 1))) return std::nullopt;
+    kind |= field.substr(0, equals) == "kind";
+  }
+  return kind ? std::optional(std::move(event)) : std::nullopt;
+}
+
+void EventRing::add(Event event) {
+  if (event.nodes.size() > nodes_max) event.nodes.resize(nodes_max);
+  const auto after = std::upper_bound(events_.begin(), events_.end(), event.at_ms,
+                                      [](std::int64_t at, const Event& e) { return at < e.at_ms; });
+  for (auto it = after; it != events_.begin() && std::prev(it)->at_ms == event.at_ms; --it) {
+    if (*std::prev(it) == event) return;
+  }
+  if (after != events_.begin() && goes_on(*std::prev(after), event) && unite(*std::prev(after), event))
+    return;
+  events_.insert(after, std::move(event));
+  if (events_.size() > events_max) events_.pop_front();
+}
+
+}  // namespace vswim::core::status

@@ -1,0 +1,88 @@
+#include "core/node/peers.hpp"
+
+#include <tuple>
+
+#include "core/routing/endpoints.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+// They have the same name and port or, where names are not announced, the same address.
+bool have_same_place(const ClusterView& view, const contract::Member& a, const contract::Member& b) {
+  const auto *one = view.info(a.id), *other = view.info(b.id);
+  if (one == nullptr || other == nullptr || one->hostname != other->hostname) return false;
+  const bool same_client_address = !one->client_ipv4.empty() && one->client_ipv4 == other->client_ipv4 &&
+                                   one->client_port == other->client_port &&
+                                   one->client_tls_port == other->client_tls_port;
+  if (one->hostname.empty() && !same_client_address) return a.address == b.address;
+  return one->port == other->port && (one->port != 0 || one->tls_port == other->tls_port);
+}
+
+}  // namespace
+
+std::vector<NodeId> members_at(const LocalNode& local, const ServerAddress& server, bool is_exact) {
+  std::vector<NodeId> there, maybe;
+  for (const auto& id : local.shard_members()) {
+    const auto known = endpoint_of(local.view, local.settings, id);
+    const auto announced = sentinel_address_of(local.view, local.settings, id, false);
+    const auto& [host, port] = server;
+    const bool same_port = port == known.port || port == known.tls_port || port == announced.port;
+    if (id == local.self() || (port == 0 ? is_exact : !same_port)) continue;
+    maybe.push_back(id);
+    if (!host.empty() && (host == known.ip || host == known.hostname || host == announced.host))
+      there.push_back(id);
+  }
+  return there.empty() && !is_exact ? maybe : there;
+}
+
+bool accepts_versions(const LocalNode& local, const NodeId& peer) {
+  return local.view.info(peer) == nullptr || local.says(peer, &NodeInfo::compares_versions);
+}
+
+std::uint32_t priority_of(const LocalNode& local, const NodeId& node) {
+  if (node == local.self()) return local.lacks_room() ? UINT32_MAX : local.settings.priority;
+  return local.says(node, &NodeInfo::compares_versions) ? local.view.info(node)->rank() : 0;
+}
+
+std::pair<bool, std::uint32_t> preference_of(const LocalNode& local, const NodeId& node) {
+  if (node == local.self()) return {local.settings.replica_no_failover, priority_of(local, node)};
+  const auto* info = local.view.info(node);
+  return info == nullptr ? std::pair(false, default_priority) : std::pair(info->no_failover, info->rank());
+}
+
+// The successor catches up before it takes over, so its link and its priority matter more than its offset.
+std::optional<NodeId> best_successor(const LocalNode& local, std::vector<NodeId> replicas, bool by_user) {
+  std::erase_if(replicas, [&](const NodeId& node) {
+    return !local.says(node, &NodeInfo::takes_wishes) || !local.view.is_alive(node) ||
+           (local.says(node, &NodeInfo::no_failover) && !by_user);
+  });
+  const auto best = std::ranges::max_element(replicas, {}, [&](const NodeId& node) {
+    const auto told = local.view.offset(node).value_or(OffsetRegister{});
+    const auto& info = *local.view.info(node);
+    return std::tuple(told.may_stand, !info.lacks_link, -std::int64_t{info.rank()}, told.offset);
+  });
+  return best == replicas.end() ? std::nullopt : std::optional(*best);
+}
+
+// Several servers may announce the name of one service. So the replacement has to be the only one there, and to have come later.
+std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Member& gone) {
+  constexpr Duration rumour_delay = seconds(10);  // News of the lost server may arrive after its replacement.
+  std::optional<NodeId> there;
+  for (const auto& [id, member] : local.view.members()) {
+    if (member.health != contract::Health::ok || !have_same_place(local.view, gone, member)) continue;
+    if (there) return std::nullopt;
+    there = id;
+  }
+  if (!there) return std::nullopt;
+  const auto linked = local.linked_since.find(*there);
+  const auto since = linked == local.linked_since.end() ? local.started : linked->second;
+  return gone.heard_at < since + rumour_delay ? there : std::nullopt;
+}
+
+bool peer_is_loading_files(const LocalNode& local) {
+  const auto is_loading = [&](const NodeId& peer) { return local.says(peer, &NodeInfo::loads_files); };
+  return VSWIM_RULE(loading_peers) && std::ranges::any_of(local.reachable_peers(), is_loading);
+}
+
+}  // namespace vswim::core

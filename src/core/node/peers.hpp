@@ -1,0 +1,24 @@
+// What follows from the things that other nodes publish about themselves.
+// Returns the other members of this shard that a server may be. An address translation may hide its host. In that case its port
+// decides, unless `is_exact` is set.
+#pragma once
+
+#include "core/node/local_node.hpp"
+
+namespace vswim::core {
+
+std::vector<NodeId> members_at(const LocalNode& local, const ServerAddress& server, bool is_exact);
+// If the peer's release is not known yet, a rejected message is safer than a decision that ignores the version.
+bool accepts_versions(const LocalNode& local, const NodeId& peer);
+std::uint32_t priority_of(const LocalNode& local,
+                          const NodeId& node);  // It is 0 for a release that has no priorities.
+// Among servers with the same data, the one with the lowest value should be the primary.
+std::pair<bool, std::uint32_t> preference_of(const LocalNode& local, const NodeId& node);
+// Chooses the replica that a primary asks to begin a planned failover. `by_user` means that a user has named these replicas.
+std::optional<NodeId> best_successor(const LocalNode& local, std::vector<NodeId> replicas, bool by_user);
+// Returns the server that runs in the place of one that has lost its disk.
+std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Member& gone);
+// A server that is loading its files does not know yet what it has. A node that has only a file itself waits for it.
+bool peer_is_loading_files(const LocalNode& local);
+
+}  // namespace vswim::core

@@ -1,0 +1,52 @@
+#include "core/node/slot_batch.hpp"
+
+namespace vswim::core {
+
+contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const EntryChange& change) {
+  contract::Batch batch;
+  for (auto next = touched._Find_first(); next < slot_count;) {
+    const auto b = bucket_of(static_cast<Slot>(next));
+    const auto* present = local.log.slots().bucket(b);
+    const Bucket before = present != nullptr ? *present : Bucket{};
+    Bucket after = before;
+    for (; next < bucket_first(b) + std::size_t{bucket_slots}; next = touched._Find_next(next))
+      after[next % bucket_slots] = change(static_cast<Slot>(next), before[next % bucket_slots]);
+    if (after == before) continue;
+    const auto text = bucket_text(b, after);
+    const auto key = slots_key(b);
+    batch.push_back({key, text.empty() ? std::nullopt : std::optional(text), local.log.revision(key)});
+  }
+  return batch;
+}
+
+contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots) {
+  return slot_batch(local, slots, [&](Slot slot, const SlotEntry& entry) {
+    if (state_owns(entry.state)) return entry;
+    return SlotEntry{SlotState::active, next_claim(std::max(local.claim_seen(slot), entry.claim)), {}};
+  });
+}
+
+SlotSet slots_where(const LocalNode& local, const SlotSet& among,
+                    const std::function<bool(const SlotEntry&)>& is) {
+  SlotSet found;
+  for (auto slot = among._Find_first(); slot < slot_count; slot = among._Find_next(slot)) {
+    if (is(local.log.slots().at(static_cast<Slot>(slot)))) found.set(slot);
+  }
+  return found;
+}
+
+SlotSet with_keys(const LocalNode& local, SlotSet slots) {
+  for (auto slot = slots._Find_first(); slot < slot_count; slot = slots._Find_next(slot)) {
+    if (local.counts.keys[slot] == 0) slots.reset(slot);
+  }
+  return slots;
+}
+
+std::vector<Slot> slot_list(const SlotSet& slots) {
+  std::vector<Slot> list;
+  for (auto slot = slots._Find_first(); slot < slot_count; slot = slots._Find_next(slot))
+    list.push_back(static_cast<Slot>(slot));
+  return list;
+}
+
+}  // namespace vswim::core

@@ -1,0 +1,62 @@
+#include "core/node/source_records.hpp"
+
+namespace vswim::core::cutover {
+
+namespace {
+
+SourceRecord saved_record(const LocalNode& local) {
+  const auto* copy = local.view.global().value(record_copy_key(local));
+  return copy == nullptr ? SourceRecord{} : parse_source_record(*copy);
+}
+
+}  // namespace
+
+const CutoverRecord* cutover_record(const LocalNode& local) {
+  return local.log.cutover() ? &local.log.cutover()->value : nullptr;
+}
+
+const SourceRecord* source_record(const LocalNode& local) {
+  return local.log.source() ? &local.log.source()->value : nullptr;
+}
+
+std::uint64_t generation(const LocalNode& local) {
+  return local.log.source() ? local.log.source()->value.generation : 0;
+}
+
+std::string record_copy_key(const LocalNode& local) { return "node:" + local.self().hex() + ":source"; }
+
+// Every member gets this text, so long lists are cut. The fence finds further servers by itself.
+std::optional<std::string> copy_of_records(const LocalNode& local) {
+  constexpr std::size_t most_servers = 16, longest_slot_list = 1'000;
+  const bool has_slots = local.log.slots().owns_any();
+  const auto* cutover = has_slots ? cutover_record(local) : nullptr;
+  if (source_record(local) == nullptr && cutover == nullptr) return std::nullopt;
+  auto record = source_record(local) == nullptr ? SourceRecord{} : *source_record(local);
+  record.has_served = record.has_served || has_slots;
+  for (auto* servers : {&record.servers, &record.retired, &record.unfenced})
+    servers->resize(std::min(servers->size(), most_servers));
+  if (record.followed && followed_fields(*record.followed).size() > longest_slot_list)
+    record.followed.reset();
+  return record_text(record) + (cutover != nullptr ? " fence=" + cutover->source.primary.text() : "");
+}
+
+std::optional<FollowedShard> published_source(const LocalNode& local) {
+  const auto record = saved_record(local);
+  return record.has_served ? std::nullopt : record.followed;
+}
+
+bool was_demoted(const LocalNode& local) {
+  const auto record = saved_record(local);
+  return !record.servers.empty() && !record.has_served && !local.log.slots().owns_any();
+}
+
+contract::Batch inherited_records(const LocalNode& local, const SlotSet& slots) {
+  const auto* copy = local.view.global().value(record_copy_key(local));
+  if (copy == nullptr) return {};
+  contract::Batch batch{local.log_write(SourceRecord::key, record_text(saved_record(local)))};
+  if (const auto primary = parse_address(field_of(*copy, "fence")); primary && slots.any())
+    batch.push_back(local.log_write(CutoverRecord::key, record_text(CutoverRecord{{*primary, slots}, true})));
+  return batch;
+}
+
+}  // namespace vswim::core::cutover

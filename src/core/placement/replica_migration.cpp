@@ -1,0 +1,134 @@
+#include "core/placement/replica_migration.hpp"
+
+#include "core/placement/picture.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+// A cluster that does not form itself only wants one replica, for a shard that has had one.
+std::size_t wanted_replicas(const Settings& settings) {
+  return settings.shards == 0 ? 1 : static_cast<std::size_t>(std::max<std::int64_t>(settings.replicas, 1));
+}
+
+std::size_t barrier(const Settings& settings) {
+  return static_cast<std::size_t>(std::max<std::int64_t>(settings.migration_barrier, 1));
+}
+
+bool any_shard(const Picture& picture, const std::function<bool(const PlacedShard&)>& is) {
+  return std::ranges::any_of(picture.shards, is) || std::ranges::any_of(picture.without, is);
+}
+
+}  // namespace
+
+// As in a native cluster, a primary that gets its first slots while others have replicas is owed one.
+void ReplicaMigration::note_gains(const Picture& picture) {
+  constexpr Duration time_without_slots = seconds(3);
+  const bool replicas_exist =
+      any_shard(picture, [](const auto& shard) { return shard.primary && shard.members.size() > 1; });
+  const auto owners = local_.shards_with_slots();
+  auto before = std::exchange(without_slots_, {});
+  for (const auto& [shard, members] : view_.shards()) {
+    const Instant since = before.try_emplace(shard, now_).first->second;
+    if (!owners.contains(shard)) without_slots_[shard] = since;
+    if (owners.contains(shard) && replicas_exist && now_ >= since + time_without_slots)
+      gained_slots_.insert(shard);
+  }
+  std::erase_if(gained_slots_, [&](const ShardId& shard) {
+    return !view_.shards().contains(shard) || !owners.contains(shard);
+  });
+}
+
+void ReplicaMigration::find_orphans(Picture& picture) {
+  const auto wanted = wanted_replicas(settings_);
+  const bool has_surplus = settings_.shards != 0 && any_shard(picture, [&](const auto& one) {
+                             return one.good_replicas().size() > wanted;
+                           });
+  auto before = std::exchange(orphaned_, {});
+  for (auto& shard : picture.shards) {
+    const bool is_owed_one =
+        shard.members.size() == 1 && (shard.bereaved || gained_slots_.contains(shard.shard));
+    shard.orphaned = shard.primary && (is_owed_one || (has_surplus && shard.members.size() <= wanted));
+    if (shard.orphaned) orphaned_[shard.shard] = before.try_emplace(shard.shard, now_).first->second;
+  }
+}
+
+bool ReplicaMigration::may_migrate() const {
+  return settings_.allow_replica_migration && local_.is_replica_role() && table_.cluster_ok &&
+         changes_.may_move() && engine_.is_replica && !local_.is_gone(log_.primaryship()->node);
+}
+
+// A replica that restarts is back within the first delay, which a native cluster has too. Free servers get the second one as their
+// turn. The orphan is asked first, because a consent to leave keeps the other replicas of this shard from leaving for a while.
+void ReplicaMigration::tick() {
+  if (local_.alone()) return;
+  auto picture = picture_of(local_);
+  note_gains(picture);
+  find_orphans(picture);
+  s_.request.reset();
+  if (orphaned_.empty() || !may_migrate()) return;
+  for (const Duration delay : {seconds(5), seconds(15)}) {
+    const auto plan =
+        plan_replicas(picture, settings_.shards == 0 ? 0 : wanted_replicas(settings_), barrier(settings_));
+    if (const auto own = plan.find(local_.self());
+        own != plan.end() && now_ >= orphaned_.at(own->second) + delay) {
+      s_.request = {rng_.next() >> 2, own->second, now_};
+      return out_.send(*view_.primary_of(own->second), MoveQuestion{own->second, s_.request->number});
+    }
+    picture.free.clear();
+  }
+}
+
+void ReplicaMigration::on_message(const NodeId& from, const MoveConsent& consent) {
+  constexpr Duration timeout = seconds(1);
+  if (!s_.request || consent.number != s_.request->number || now_ >= s_.request->sent_at + timeout ||
+      !may_migrate())
+    return;
+  const auto [number, to, sent_at, is_wanted] = *s_.request;
+  const auto& own_primary = log_.primaryship()->node;
+  if (!is_wanted && consent.shard == to && local_.speaks_for_another(from, to)) {
+    s_.request->is_wanted = true;
+    return out_.send(own_primary, MoveQuestion{local_.shard(), number});
+  }
+  if (!is_wanted || consent.shard != local_.shard() || from != own_primary) return;
+  s_.request.reset();
+  const auto orphan = view_.primary_of(to);
+  out_.notice("Migrating to orphaned primary " + (orphan ? local_.name_of(*orphan) : "") + " of shard " +
+              to.hex().substr(0, 8));
+  changes_.relocation.join(to);
+}
+
+// A consent binds until the server that got it has moved, to whichever shard.
+bool ReplicaMigration::binds(const Consent& consent, const NodeId& requester) const {
+  return consent.node != requester && now_ < consent.until && local_.speaks_for(consent.node, consent.origin);
+}
+
+bool ReplicaMigration::may_leave(const NodeId& node) const {
+  const auto remaining = std::ranges::count_if(local_.reachable_peers(), [&](const NodeId& peer) {
+    const auto* info = view_.info(peer);
+    return peer != node && info != nullptr && info->health == "online" &&
+           view_.offset(peer).value_or(OffsetRegister{}).may_stand;
+  });
+  return !binds(s_.leaving, node) && static_cast<std::size_t>(remaining) >= barrier(settings_);
+}
+
+bool ReplicaMigration::is_wanted(const NodeId& node) const {
+  const bool another_comes = binds(s_.coming, node) && view_.is_alive(s_.coming.node);
+  const bool has_room = !another_comes && local_.reachable_peers().size() < wanted_replicas(settings_);
+  return log_.slots().owns_any() && policy_.accepts_replica(node, has_room);
+}
+
+void ReplicaMigration::on_message(const NodeId& from, const MoveQuestion& request) {
+  constexpr Duration longest_move = seconds(60);
+  if (!local_.primary_here || !local_.leased() || !changes_.hand_over.is_idle() || local_.is_stopping())
+    return;
+  const bool leaves = view_.is_peer(from);
+  if (request.shard != local_.shard() || !view_.is_alive(from) ||
+      !(leaves ? may_leave(from) : is_wanted(from)))
+    return;
+  auto& given = leaves ? s_.leaving : s_.coming;
+  given = {from, view_.member(from)->shard, now_ + longest_move};
+  out_.send(from, MoveConsent{request.shard, request.number});
+}
+
+}  // namespace vswim::core
