@@ -184,8 +184,8 @@ class Run:
         else:
             for server in old:
                 server.stop()
-        self.excused |= set(acknowledged(self.writers)) - keys_of(self.standby)
         written_before = set(acknowledged(self.writers))
+        self.excused |= written_before - keys_of(self.standby)
         if self.rng.random() < 0.3:
             self.note("the standby restarts")
             shut_down(self.standby)

@@ -9,6 +9,7 @@ from clusters import survives_a_loss
 from expect import HOST
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
+from resp import slot_of
 from test_follow import ON_DISK, command_takeover, follow, follows, list_of
 from test_newest_copy import shut_down
 from test_standby import (
@@ -188,6 +189,21 @@ def test_a_migration_that_never_ends_does_not_block_a_forced_promotion():
     target.lose()
     promote_by_force(standby)
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+
+
+def test_a_follower_that_restarts_from_its_append_only_file_does_not_follow_its_keys_to_another_shard():
+    giver, taker = source = source_cluster(2)
+    giver.call("FLUSHALL")
+    giver.call("SET", "b", "the only key")
+    standby = standby_of(source, 2, {"appendonly": "yes"})
+    follower = next(server for server in standby if follows(server, giver))
+    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "its file is complete")
+    shut_down(follower)
+    giver.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of("b"), slot_of("b"), "NODE", taker.id())
+    wait_until(lambda: giver.call("DBSIZE") == 0, "the key has moved")
+    taker.lose()
+    follower.start()
+    wait_until(lambda: follows(follower, giver), "it follows the same shard as before", 20)
 
 
 def test_a_standby_that_serves_no_stale_data_can_be_promoted():

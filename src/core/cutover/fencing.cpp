@@ -25,8 +25,7 @@ void Fencing::on_probe(const ServerAddress& server, const ServerResponse& respon
   if (!s_.fence || !local_.primary_here) return;
   const auto is_member = [&](const NodeId& node) { return view_.member(node) != nullptr; };
   // The history of a loaded dump may be that of the source, which its own replicas continue too.
-  const auto& engine = engine_;
-  const auto own_history = engine.history == engine.loaded.history ? "" : engine.history;
+  const auto own_history = engine_.history == engine_.loaded.history ? "" : engine_.history;
   const bool was_refusing = s_.fence->refusals().contains(server);
   auto commands = s_.fence->on_probe(server, response,
                                      {log_.slots().owned(), own_history, is_member, generation(local_)});

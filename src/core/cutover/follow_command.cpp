@@ -56,7 +56,7 @@ void FollowCommand::poll(const Invocation& call, Request request, Duration timeo
   constexpr Duration repeat_interval = milliseconds(100);
   if (polls_.size() >= most_polls) polls_.clear();
   request.id = new_id();
-  const auto pending = [=, this]() {
+  const auto pending = [=, this] {
     const auto& reports = polls_[request.id];
     auto nodes = live_members(local_);
     std::erase_if(nodes,

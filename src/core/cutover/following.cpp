@@ -76,11 +76,10 @@ void Following::read_again_after(Instant time) {
 }
 
 void Following::step_lag_meter() {
-  const auto& engine = engine_;
-  if (engine.sync_in_progress || s_.place.is_reassigned) s_.lag = {};
+  if (engine_.sync_in_progress || s_.place.is_reassigned) s_.lag = {};
   const auto primary = primary_to_follow();
-  if (!primary || !engine.link_up) return;
-  s_.lag.on_progress(source::stream_position(engine.history, engine.offset));
+  if (!primary || !engine_.link_up) return;
+  s_.lag.on_progress(source::stream_position(engine_.history, engine_.offset));
   if (!machine_.is_idle() || !client_.is_due(s_.lag_probe, source::LagMeter::interval)) return;
   client_.send(s_.lag_probe,
                {.to = *primary, .commands = {{"INFO", "replication"}}, .lane = ServerRequest::Lane::probe},

@@ -91,18 +91,20 @@ const source::NodeLine* Placing::line_in_source(const NodeId& node) const {
 // A dump and the stream tell whose data this is. After a restart with an append-only file, the log or the keys do.
 const source::Shard* Placing::shard_of_data() const {
   const auto& source = *following_.topology();
-  const auto& engine = engine_;
-  const auto same =
-      std::ranges::find_if(source.shards, [&](const auto& shard) { return shard.continues(engine.history); });
-  if (same != source.shards.end() && (has_data(engine) || copy_.is_as_loaded())) return &*same;
+  const auto same = std::ranges::find_if(source.shards,
+                                         [&](const auto& shard) { return shard.continues(engine_.history); });
+  if (same != source.shards.end() && (has_data(engine_) || copy_.is_as_loaded())) return &*same;
   if (const auto* record = cutover_record(local_); record != nullptr && !record->is_complete)
     return source.with_primary(record->source.primary);
   if (const auto* current = following_.followed_shard()) return current;
-  const auto slots_with_keys = [&](const source::Shard& shard) {
-    return with_keys(local_, shard.slots).count();
-  };
-  const auto most = std::ranges::max_element(source.shards, {}, slots_with_keys);
-  if (slots_with_keys(*most) > 0) return &*most;
+  // The keys may be in slots that have moved since, so they count only if the file is not known to be this shard's.
+  const auto recorded =
+      source_record(local_) != nullptr ? following_.last_followed() : published_source(local_);
+  const bool is_recorded = recorded && engine_.loaded_of == local_.shard() && engine_.keys > 0;
+  const SlotSet slots = is_recorded ? recorded->slots : with_keys(local_, SlotSet().set());
+  const auto shared_slots = [&](const source::Shard& shard) { return (shard.slots & slots).count(); };
+  const auto most = std::ranges::max_element(source.shards, {}, shared_slots);
+  if (shared_slots(*most) > 0) return &*most;
   const auto followed = following_.last_followed();
   return followed ? source.with_primary(followed->primary) : nullptr;
 }
@@ -126,9 +128,8 @@ bool Placing::is_meeting() const {
 
 void Placing::choose_shard(const std::vector<Group>& followers) {
   auto place = following_.place();
-  const auto& engine = engine_;
   const auto* shard = following_.followed_shard();
-  place.is_reassigned = place.is_reassigned && shard != nullptr && !shard->continues(engine.history);
+  place.is_reassigned = place.is_reassigned && shard != nullptr && !shard->continues(engine_.history);
   following_.set_place(place);
   if (place.is_reassigned) return;
   shard = shard_of_data();
@@ -137,10 +138,10 @@ void Placing::choose_shard(const std::vector<Group>& followers) {
     return main != nullptr && main->shard != local_.shard();
   };
   const bool is_newcomer =
-      following_.is_follower() && local_.only_member() && !has_data(engine) && !engine.sync_in_progress;
+      following_.is_follower() && local_.only_member() && !has_data(engine_) && !engine_.sync_in_progress;
   // Keys that fit no shard may be the last copy of a primary that does not answer.
   const bool may_drop_keys =
-      engine.keys == 0 || std::ranges::all_of(following_.topology()->shards, &source::Shard::answers);
+      engine_.keys == 0 || std::ranges::all_of(following_.topology()->shards, &source::Shard::answers);
   if (is_newcomer && shard == nullptr && is_meeting()) return;
   if (following_.is_follower() && (shard == nullptr ? may_drop_keys : is_newcomer && is_followed_by_others()))
     shard = shard_for_newcomer(followers);

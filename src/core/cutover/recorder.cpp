@@ -65,8 +65,11 @@ void Recorder::publish_copy() {
     return;
   contract::Batch batch;
   local_.add_if_changed(batch, record_copy_key(local_), copy_of_records(local_));
-  if (batch.empty()) copied_ = log_state;
-  if (!batch.empty()) copy_write_ = operations_.save_gossip(std::move(batch));
+  if (batch.empty()) {
+    copied_ = log_state;
+  } else {
+    copy_write_ = operations_.save_gossip(std::move(batch));
+  }
 }
 
 }  // namespace vswim::core::cutover

@@ -24,9 +24,8 @@ Route route_to(const source::Shard& shard, const OutsidePorts& ports) {
 std::shared_ptr<const OutsideRoutes> Following::routes() const {
   const auto* source = topology();
   if (source == nullptr || s_.was_ended || !awaits_slots() || source_is_this_cluster()) return nullptr;
-  const auto& engine = engine_;
   const auto& place = s_.place;
-  const bool has_copy = engine.is_replica && !engine.loading && !engine.sync_in_progress &&
+  const bool has_copy = engine_.is_replica && !engine_.loading && !engine_.sync_in_progress &&
                         !place.joins_group && !place.is_reassigned;
   auto result = std::make_shared<OutsideRoutes>();
   result->owner.fill(RoutingTable::unowned);

@@ -37,9 +37,8 @@ std::uint64_t Safeguards::keys_to_compare(const source::Shard& shard) const {
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
 // even if its history gets a new id meanwhile. Or this shard has taken writes of its own.
 bool Safeguards::would_lose_data(const source::Shard& shard) const {
-  const auto& own = engine_;
-  return shard.answers && own.keys > 0 && !shard.includes(own.history, own.offset) &&
-         ((keys_to_compare(shard) * 2 < own.keys && !was_running_at_last_write(shard)) ||
+  return shard.answers && engine_.keys > 0 && !shard.includes(engine_.history, engine_.offset) &&
+         ((keys_to_compare(shard) * 2 < engine_.keys && !was_running_at_last_write(shard)) ||
           (!refused_history().empty() && VSWIM_RULE(cutover_refusal_lasts)) || has_served(local_));
 }
 
@@ -69,8 +68,7 @@ bool Safeguards::accepts_any_source() const { return s_.accepts_source || follow
 // could pass for newer than its follower.
 bool Safeguards::needs_new_term() const {
   const auto* shard = following_.followed_shard();
-  const auto& own = engine_;
-  return shard != nullptr && own.keys > 0 && !shard->includes(own.history, own.offset) &&
+  return shard != nullptr && engine_.keys > 0 && !shard->includes(engine_.history, engine_.offset) &&
          following_.leads_shard() && local_.engine.told &&
          local_.engine.told->reign == log_.primaryship()->revision.minor && !local_.only_member();
 }
@@ -82,19 +80,17 @@ bool Safeguards::may_have_run_without_module() const {
 }
 
 void Safeguards::note_rejected_writes() {
-  const auto& own = engine_;
   auto& has_copied_anew = s_.has_copied_anew;
-  const bool starts_empty =
-      local_.engine.is_known() && copy_.is_as_loaded() && !own.loading && own.keys == 0 && own.offset == 0;
-  has_copied_anew = !own.rejected_writes && (has_copied_anew || own.sync_in_progress || starts_empty);
+  const bool starts_empty = local_.engine.is_known() && copy_.is_as_loaded() && !engine_.loading &&
+                            engine_.keys == 0 && engine_.offset == 0;
+  has_copied_anew = !engine_.rejected_writes && (has_copied_anew || engine_.sync_in_progress || starts_empty);
 }
 
 void Safeguards::step() {
   note_rejected_writes();
   // A cutover that begins now must not connect this server to a source that it has not examined.
-  const auto& own = engine_;
-  if (following_.is_follower() && local_.leased() && cutover_record(local_) == nullptr && !own.link_up &&
-      own.keys > 0 && !following_.primary_to_follow())
+  if (following_.is_follower() && local_.leased() && cutover_record(local_) == nullptr && !engine_.link_up &&
+      engine_.keys > 0 && !following_.primary_to_follow())
     s_.is_detached = true;
 }
 
@@ -137,18 +133,17 @@ std::string Safeguards::why_source_is_refused() const {
 
 // The server would reconnect by itself and accept any full sync, so it is detached until the source has been examined again.
 bool Safeguards::may_connect_to_source() {
-  const auto& own = engine_;
-  if (own.link_up) {
+  if (engine_.link_up) {
     s_.linked_at = now_;
     s_.accepts_source = false;
     s_.refused_history.clear();
   }
   // A cutover has to catch up with a source that may already have given up its slots, and cannot be examined then.
   const bool takes_over = (!machine_.is_idle() || cutover_record(local_) != nullptr) && !s_.is_detached;
-  if (own.link_up || own.sync_in_progress) {
+  if (engine_.link_up || engine_.sync_in_progress) {
     s_.is_detached = false;
   } else {
-    s_.is_detached = !(own.keys == 0 || accepts_any_source() || takes_over || source_is_sound()) ||
+    s_.is_detached = !(engine_.keys == 0 || accepts_any_source() || takes_over || source_is_sound()) ||
                      sends_unloadable_dump();
     if (!s_.is_detached && !takes_over && needs_new_term()) {
       restart_.propose_self();
@@ -170,8 +165,8 @@ bool Safeguards::keeps_newer_copy(const ShardId& place) {
   const auto* theirs = primary ? view_.info(*primary) : nullptr;
   // Its version is not known yet. Before the cutover a shard publishes no primary, and there is nothing to protect.
   if (theirs == nullptr) return local_.cluster_has_slots() && !unserved_slots(local_).all();
-  const auto& own = engine_;
-  if (!theirs->resumed || own.history != theirs->origin.history || own.offset <= theirs->origin.offset)
+  if (!theirs->resumed || engine_.history != theirs->origin.history ||
+      engine_.offset <= theirs->origin.offset)
     return false;
   warn_once(local_.name_of(*primary) +
             " has restarted with an older copy than this server has, so this server does not become "

@@ -40,9 +40,8 @@ contract::Batch claim_of(const LocalNode& local, SlotSet slots) {
 
 std::string Takeover::loss_text() const {
   const auto& [primary, slots] = machine_.record().source;
-  const auto& engine = engine_;
   auto text = "writes to slots " + slots_text(slots) + " may be missing: those that " + primary.text() +
-              " acknowledged behind offset " + std::to_string(engine.offset);
+              " acknowledged behind offset " + std::to_string(engine_.offset);
   if (const auto age = uses_.following.lag(now_)) {
     text += ", within the last " + std::to_string(age->ms()) + " ms";
   } else if (!copy_.is_current()) {
@@ -64,13 +63,12 @@ std::string Takeover::error_of_copy(const std::string& primary) const {
 }
 
 CopyKind Takeover::kind_of_copy() const {
-  const auto& engine = engine_;
   const bool is_whole = copy_.is_current() || copy_.is_behind() || copy_.is_as_loaded();
-  if (engine.keys == 0)
+  if (engine_.keys == 0)
     return is_whole && position_of_copy(local_).known() ? CopyKind::ordinary : CopyKind::none;
   if (uses_.safeguards.withholds_copy()) return CopyKind::withheld;
   const bool is_native_file =
-      engine.loaded_append_only && copy_.is_as_loaded() && !position_of_copy(local_).known();
+      engine_.loaded_append_only && copy_.is_as_loaded() && !position_of_copy(local_).known();
   return is_native_file ? CopyKind::append_only : CopyKind::ordinary;
 }
 
@@ -201,17 +199,16 @@ void Takeover::complete_with_others() {
 }
 
 ShardCutover::Input Takeover::input_of() const {
-  const auto& engine = engine_;
   const auto& [primary, slots] = machine_.record().source;
   return {.now = now_,
-          .copy = source::stream_position(engine.history, engine.offset),
-          .is_linked = engine.is_linked(),
+          .copy = source::stream_position(engine_.history, engine_.offset),
+          .is_linked = engine_.is_linked(),
           .logged = cutover_record(local_),
           .log_has_slots = cutover_record(local_) != nullptr && log_.slots().owns_any(),
           .serves = local_.primary_here,
           .source_failed_over = !machine_.is_idle() && source_answers_for(slots, primary),
           .cluster_has_slots = !machine_.is_idle() && !unserved_slots(local_).all(),
-          .is_syncing = engine.sync_in_progress};
+          .is_syncing = engine_.sync_in_progress};
 }
 
 void Takeover::obey(const Request& request) {
@@ -262,10 +259,9 @@ void Takeover::reset() {
 }
 
 bool Takeover::resumed_from_file() const {
-  const auto& own = engine_;
   const bool has_every_write = machine_.has_final_copy() && s_.loss.empty();
-  return !settings_.follow.empty() && !has_every_write && own.loaded.known() &&
-         own.origin.history == own.loaded.history && own.origin.offset == own.loaded.offset;
+  return !settings_.follow.empty() && !has_every_write && engine_.loaded.known() &&
+         engine_.origin.history == engine_.loaded.history && engine_.origin.offset == engine_.loaded.offset;
 }
 
 }  // namespace vswim::core::cutover
