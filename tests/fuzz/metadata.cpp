@@ -17,8 +17,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     FUZZ_CHECK(again && *again == *info);
   }
   for (const std::uint16_t bucket : {std::uint16_t{0}, std::uint16_t{63}}) {
-    if (const auto ranges = parse_claimed(bucket, text)) {
-      const auto again = parse_claimed(bucket, claimed_text(*ranges));
+    if (const auto ranges = parse_claimed(bucket_range(bucket), text)) {
+      const auto again = parse_claimed(bucket_range(bucket), claimed_text(*ranges));
       FUZZ_CHECK(again && *again == *ranges);
     }
     static_cast<void>(parse_bucket(bucket, text));

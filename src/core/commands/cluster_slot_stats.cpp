@@ -27,10 +27,9 @@ Reply stats_of(const LocalNode& local, Slot slot) {
 Reply of_range(const LocalNode& local, const SlotSet& own, const Arguments& a) {
   const auto first = parse_slot(a[2]), last = parse_slot(a[3]);
   if (!first || !last) return Reply::error("ERR Invalid or out of range slot");
-  if (*first > *last) {
+  if (*first > *last)
     return Reply::error("ERR Start slot number " + std::to_string(*first) +
                         " is greater than end slot number " + std::to_string(*last));
-  }
   Reply::Array all;
   for (std::uint32_t slot = *first; slot <= *last; ++slot) {
     if (own[slot]) all.push_back(stats_of(local, static_cast<Slot>(slot)));
@@ -54,9 +53,8 @@ Reply in_order(const LocalNode& local, const SlotSet& own, const Arguments& a) {
     const bool order = equal_ignoring_case(a[i], "asc") || equal_ignoring_case(a[i], "desc");
     if (equal_ignoring_case(a[i], "limit") && i + 1 < a.size() && !limited) {
       const auto number = parse_integer(a[++i]);
-      if (!number || *number < 1 || *number > slot_count) {
+      if (!number || *number < 1 || *number > slot_count)
         return Reply::error("ERR Limit has to lie in between 1 and 16384 (maximum number of slots).");
-      }
       limit = static_cast<std::size_t>(*number);
       limited = true;
     } else if (order && !ordered) {

@@ -66,12 +66,10 @@ void forget(Components& c, const Invocation& call) {
     const bool gone = id && c.local.view.was_forgotten(*id);
     return c.out.reply(call.ticket, gone ? Reply::ok() : unknown_node(text));
   }
-  if (*id == c.local.self()) {
+  if (*id == c.local.self())
     return c.out.refuse(call.ticket, "ERR I tried hard but I can't forget myself...");
-  }
-  if (c.local.is_replica_role() && c.local.log.primaryship()->node == *id) {
+  if (c.local.is_replica_role() && c.local.log.primaryship()->node == *id)
     return c.out.refuse(call.ticket, "ERR Can't forget my master!");
-  }
   const auto shard = member->shard;
   const bool last = c.local.view.members_of(shard).size() <= 1, owns = c.local.slots_of(shard).any();
   submit(c, call, contract::RemoveFromCluster{{}, *id, false, last && owns}, [=, node = *id, &c](bool ok) {
@@ -82,9 +80,8 @@ void forget(Components& c, const Invocation& call) {
 }
 
 void replicate_no_one(Components& c, const Invocation& call) {
-  if (!equal_ignoring_case(call.arguments[1], "no") || !equal_ignoring_case(call.arguments[2], "one")) {
+  if (!equal_ignoring_case(call.arguments[1], "no") || !equal_ignoring_case(call.arguments[2], "one"))
     return c.out.refuse(call.ticket, "ERR wrong number of arguments for 'cluster|replicate' command");
-  }
   if (!c.local.is_replica_role()) return c.out.reply(call.ticket, Reply::ok());
   leave(c, call, contract::RemoveFromShard{{}, c.local.self()}, then_empty(c, [](bool) {}));
 }
@@ -109,9 +106,8 @@ void replicate(Components& c, const Invocation& call) {
       return late || c.local.log.primaryship();
     });
   }
-  if (!c.local.is_replica_role() && (c.local.log.slots().owns_any() || c.local.engine.report.keys != 0)) {
+  if (!c.local.is_replica_role() && (c.local.log.slots().owns_any() || c.local.engine.report.keys != 0))
     return refuse("ERR To set a master the node must be empty and without assigned slots.");
-  }
   const auto shard = c.local.view.member(*node)->shard;
   if (shard == c.local.shard()) return c.out.reply(call.ticket, Reply::ok());
   const bool leaves_nothing = c.local.only_member() && !c.local.is_replica_role() && !c.local.copy_left;
@@ -126,21 +122,18 @@ void reset(Components& c, const Invocation& call) {
   if (a.size() > 2) return refuse(subcommand_syntax_error(a[0]));
   const bool hard = a.size() == 2 && equal_ignoring_case(a[1], "hard");
   if (a.size() == 2 && !hard && !equal_ignoring_case(a[1], "soft")) return refuse("ERR syntax error");
-  if (!c.local.is_replica_role() && !c.local.copy_left && c.local.engine.report.keys != 0) {
+  if (!c.local.is_replica_role() && !c.local.copy_left && c.local.engine.report.keys != 0)
     return refuse("ERR CLUSTER RESET can't be called with master nodes containing keys");
-  }
   const auto epoch = hard ? 0 : std::max(c.epoch.current(), c.local.view.epoch_of(c.local.shard()));
   leave(c, call, contract::RemoveFromCluster{{}, c.local.self(), hard, false},
         then_empty(c, [=, &c](bool) { c.epoch.on_cluster_reset(epoch, hard); }));
 }
 
 Reply failover(Components& c, const Arguments& a) {
-  if (a.size() > 2) {
+  if (a.size() > 2)
     return Reply::error(server_at_least(c.local, 9, 0) ? "ERR syntax error" : subcommand_syntax_error(a[0]));
-  }
-  if (a.size() == 2 && !equal_ignoring_case(a[1], "force") && !equal_ignoring_case(a[1], "takeover")) {
+  if (a.size() == 2 && !equal_ignoring_case(a[1], "force") && !equal_ignoring_case(a[1], "takeover"))
     return Reply::error("ERR syntax error");
-  }
   using Mode = ManualFailover::Mode;
   return c.changes.manual.start(a.size() < 2                         ? Mode::planned
                                 : equal_ignoring_case(a[1], "force") ? Mode::force

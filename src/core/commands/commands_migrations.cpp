@@ -13,16 +13,14 @@ std::string add_range(const LocalNode& local, const std::string& from, const std
   const auto first = parse_slot(from);
   const auto last = parse_slot(to);
   if (!first || !last) return "ERR Invalid or out of range slot";
-  if (*first > *last) {
+  if (*first > *last)
     return "ERR Start slot number " + std::to_string(*first) + " is greater than end slot number " +
            std::to_string(*last) + ".";
-  }
   for (const auto& range : ranges) {
-    if (*first <= range.last && range.first <= *last) {
+    if (*first <= range.last && range.first <= *last)
       return "ERR Slot range " + std::to_string(*first) + "-" + std::to_string(*last) +
              " overlaps with previous range " + std::to_string(range.first) + "-" +
              std::to_string(range.last) + ".";
-    }
   }
   ranges.push_back({*first, *last});
   for (std::uint32_t slot = *first; slot <= *last; ++slot) {

@@ -65,10 +65,9 @@ std::string complaint_about_node(const Components& c, const Arguments& a, Setslo
   if (wanted.what != What::node && *node == c.local.self()) return "ERR Target node is myself";
   wanted.node = *node;
   wanted.shard = c.local.view.member(*node)->shard;
-  if (wanted.what == What::node && mine && *node != c.local.self() && c.local.counts.keys[wanted.slot] != 0) {
+  if (wanted.what == What::node && mine && *node != c.local.self() && c.local.counts.keys[wanted.slot] != 0)
     return "ERR Can't assign hashslot " + number +
            " to a different node while I still hold keys for this hash slot.";
-  }
   return "";
 }
 
@@ -164,9 +163,7 @@ void setslot(Components& c, const Invocation& call, bool replicated) {
   if (!slot) return refuse("ERR Invalid or out of range slot");
   std::size_t options_at = 0;
   const auto what = parse_what(a, options_at);
-  if (!what) {
-    return refuse("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP");
-  }
+  if (!what) return refuse("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP");
   Setslot wanted{*what, *slot, {}, {}};
   auto complaint = *what == Setslot::What::stable ? "" : complaint_about_node(c, a, wanted);
   auto limit = c.local.clock.now + replicas_limit;

@@ -52,11 +52,10 @@ ParsedSlots parse_ranges(const Components& c, const Arguments& arguments, bool r
     const auto first = parse_slot(arguments[i]);
     const auto last = parse_slot(arguments[i + 1]);
     if (!first || !last) return {{}, "ERR Invalid or out of range slot"};
-    if (*first > *last) {
+    if (*first > *last)
       return {{},
               "ERR start slot number " + std::to_string(*first) + " is greater than end slot number " +
                   std::to_string(*last)};
-    }
     for (std::uint32_t n = *first; n <= *last; ++n) {
       parsed.error = complaint(c, parsed.slots, static_cast<Slot>(n), removing);
       if (!parsed.error.empty()) return parsed;
@@ -67,9 +66,8 @@ ParsedSlots parse_ranges(const Components& c, const Arguments& arguments, bool r
 }
 
 void queue(Components& c, const Invocation& call, const SlotSet& slots, bool removing) {
-  if (c.local.is_replica_role()) {
+  if (c.local.is_replica_role())
     return c.out.refuse(call.ticket, "ERR slots are assigned to primaries, this node is a replica");
-  }
   SlotJob job;
   (removing ? job.remove : job.add) = slots;
   if (removing) {
@@ -97,9 +95,8 @@ std::optional<Slot> parse_slot(const std::string& text) {
 
 void slot_command(Components& c, Command command, const Invocation& call) {
   if (command == Command::flushslots) {
-    if (c.local.engine.report.keys != 0) {
+    if (c.local.engine.report.keys != 0)
       return c.out.refuse(call.ticket, "ERR DB must be empty to perform CLUSTER FLUSHSLOTS.");
-    }
     return queue(c, call, c.local.log.slots().owned(), true);
   }
   const bool removing = command == Command::delslots || command == Command::delslotsrange;

@@ -30,12 +30,10 @@ void list_keys(Components& c, const Invocation& call) {
   const auto slot = parse_integer(call.arguments[1]);
   const auto count = parse_integer(call.arguments[2]);
   if (!slot || !count) return c.out.refuse(call.ticket, not_an_integer);
-  if (*slot < 0 || *slot >= slot_count || *count < 0) {
+  if (*slot < 0 || *slot >= slot_count || *count < 0)
     return c.out.refuse(call.ticket, "ERR Invalid slot or number of keys");
-  }
-  if (*count == 0 || c.local.counts.keys[static_cast<std::size_t>(*slot)] == 0) {
+  if (*count == 0 || c.local.counts.keys[static_cast<std::size_t>(*slot)] == 0)
     return c.out.reply(call.ticket, {Reply::Array{}});
-  }
   leave_to_engine(c, {call.ticket, static_cast<Slot>(*slot), *count});
 }
 

@@ -206,16 +206,15 @@ std::string claimed_text(const std::vector<ClaimedRange>& ranges) {
   return text;
 }
 
-std::optional<std::vector<ClaimedRange>> parse_claimed(std::uint16_t bucket, std::string_view text) {
+std::optional<std::vector<ClaimedRange>> parse_claimed(SlotRange within, std::string_view text) {
   std::vector<ClaimedRange> ranges;
-  std::uint32_t next = bucket_first(bucket);
-  const std::uint32_t end = next + bucket_slots;
+  std::uint32_t next = within.first;
   for (const auto part : split(text, ',')) {
     const auto colon = part.find(':');
     if (colon == std::string_view::npos) return std::nullopt;
     const auto claim = parse_number(part.substr(0, colon), claim_max);
     const auto range = parse_range(part.substr(colon + 1));
-    if (!claim || !range || range->first < next || range->last >= end) return std::nullopt;
+    if (!claim || !range || range->first < next || range->last > within.last) return std::nullopt;
     ranges.push_back({*range, *claim});
     next = range->last + 1U;
   }

@@ -107,7 +107,7 @@ bool is_core_key(std::string_view text);
 std::string node_info_text(const NodeInfo& info);
 std::optional<NodeInfo> parse_node_info(std::string_view text);
 std::string claimed_text(const std::vector<ClaimedRange>& ranges);
-std::optional<std::vector<ClaimedRange>> parse_claimed(std::uint16_t bucket, std::string_view text);
+std::optional<std::vector<ClaimedRange>> parse_claimed(SlotRange within, std::string_view text);
 std::string offset_text(const OffsetRegister& offset);
 std::optional<OffsetRegister> parse_offset(std::string_view text);
 

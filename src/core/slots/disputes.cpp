@@ -28,7 +28,8 @@ SlotSet slots_claimed_by_others(const contract::JoinReview& review, const ShardI
     const auto key = parse_key(reg.key);
     const auto* of = key ? std::get_if<ShardSlotsKey>(&*key) : nullptr;
     if (of == nullptr || !reg.value || of->shard == own || !present.contains(of->shard)) continue;
-    for (const auto& claimed : parse_claimed(of->bucket, *reg.value).value_or(std::vector<ClaimedRange>{}))
+    for (const auto& claimed :
+         parse_claimed(bucket_range(of->bucket), *reg.value).value_or(std::vector<ClaimedRange>{}))
       add_range(slots, claimed.range);
   }
   return slots;

@@ -15,6 +15,15 @@ constexpr std::size_t forgotten_max =
 bool same_but_for_times(const contract::Member& a, const contract::Member& b) {
   return a.id == b.id && a.shard == b.shard && a.address == b.address && a.health == b.health;
 }
+// Returns false if the text cannot be parsed. It counts as absent then.
+template <class Value>
+bool store(std::map<NodeId, Value>& values, const NodeId& node, const std::optional<std::string>& text,
+           std::optional<Value> (*parse)(std::string_view)) {
+  auto value = text ? parse(*text) : std::nullopt;
+  value ? void(values[node] = std::move(*value)) : void(values.erase(node));
+  return value || !text;
+}
+
 }  // namespace
 
 void Registers::apply(const contract::Register& reg) {
@@ -83,39 +92,26 @@ bool ClusterView::apply(contract::Scope scope, const contract::Register& reg) {
 }
 
 bool ClusterView::apply_value(const Key& key, const std::optional<std::string>& value) {
-  return std::visit(Overloaded{[&](const NodeInfoKey& k) {
-                                 const auto info = value ? parse_node_info(*value) : std::nullopt;
-                                 if (info)
-                                   infos_[k.node] = *info;
-                                 else
-                                   infos_.erase(k.node);
-                                 return info.has_value() || !value;
-                               },
-                               [&](const ShardPrimaryKey& k) {
-                                 metas_[k.shard].primary = value ? NodeId::parse(*value) : std::nullopt;
-                                 return metas_[k.shard].primary.has_value() || !value;
-                               },
-                               [&](const ShardEpochKey& k) {
-                                 const auto epoch = value ? parse_number(*value, claim_max) : std::nullopt;
-                                 metas_[k.shard].epoch = epoch.value_or(0);
-                                 epoch_seen_ = std::max(epoch_seen_, epoch.value_or(0));
-                                 return epoch.has_value() || !value;
-                               },
-                               [&](const ShardSlotsKey& k) { return apply_shard_value(k, value); },
-                               [&](const NodeOffsetKey& k) {
-                                 const auto offset = value ? parse_offset(*value) : std::nullopt;
-                                 if (offset)
-                                   offsets_[k.node] = *offset;
-                                 else
-                                   offsets_.erase(k.node);
-                                 return offset.has_value() || !value;
-                               }},
-                    key);
+  return std::visit(
+      Overloaded{[&](const NodeInfoKey& k) { return store(infos_, k.node, value, parse_node_info); },
+                 [&](const ShardPrimaryKey& k) {
+                   metas_[k.shard].primary = value ? NodeId::parse(*value) : std::nullopt;
+                   return metas_[k.shard].primary.has_value() || !value;
+                 },
+                 [&](const ShardEpochKey& k) {
+                   const auto epoch = value ? parse_number(*value, claim_max) : std::nullopt;
+                   metas_[k.shard].epoch = epoch.value_or(0);
+                   epoch_seen_ = std::max(epoch_seen_, epoch.value_or(0));
+                   return epoch.has_value() || !value;
+                 },
+                 [&](const ShardSlotsKey& k) { return apply_shard_value(k, value); },
+                 [&](const NodeOffsetKey& k) { return store(offsets_, k.node, value, parse_offset); }},
+      key);
 }
 
 bool ClusterView::apply_shard_value(const ShardSlotsKey& key, const std::optional<std::string>& value) {
   auto& claims = metas_[key.shard].claims;
-  auto ranges = value ? parse_claimed(key.bucket, *value) : std::nullopt;
+  auto ranges = value ? parse_claimed(bucket_range(key.bucket), *value) : std::nullopt;
   const bool readable = ranges.has_value() || !value;
   const auto [first, last] = bucket_range(key.bucket);
   auto joined =

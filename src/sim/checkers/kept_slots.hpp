@@ -37,7 +37,7 @@ class KeptSlots {
  private:
   static core::SlotSet slots_in(std::uint16_t bucket, const std::optional<std::string>& text) {
     core::SlotSet slots;
-    const auto claims = text ? core::parse_claimed(bucket, *text) : std::nullopt;
+    const auto claims = text ? core::parse_claimed(core::bucket_range(bucket), *text) : std::nullopt;
     for (const auto& claimed : claims.value_or(std::vector<core::ClaimedRange>{}))
       core::add_range(slots, claimed.range);
     return slots;

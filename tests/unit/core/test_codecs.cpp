@@ -114,8 +114,8 @@ TEST_CASE("keys and values of registers survive the way there and back") {
   CHECK(parse_node_info(node_info_text(info)) == info);
   const std::vector<ClaimedRange> claimed = {{{256, 300}, 1}, {{301, 301}, 7}};
   CHECK(claimed_text(claimed) == "1:256-300,7:301");
-  CHECK(parse_claimed(1, claimed_text(claimed)) == claimed);
-  CHECK_FALSE(parse_claimed(0, claimed_text(claimed)));
+  CHECK(parse_claimed(bucket_range(1), claimed_text(claimed)) == claimed);
+  CHECK_FALSE(parse_claimed(bucket_range(0), claimed_text(claimed)));
   const OffsetRegister offset{12, true, "abc"};
   CHECK(parse_offset(offset_text(offset)) == offset);
 }
