@@ -55,7 +55,6 @@ void Turns::step(bool is_in_transaction) {
 
   step_all(changes.initiator, changes.hand_over, parts.rights, changes.manual, parts.shutdown);
   step_all(changes.confirmer, changes.confirmed, changes.missed_writes, parts.cutover);
-  router.watch_fences();
   router.update();
   publisher.step();
 }

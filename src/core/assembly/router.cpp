@@ -25,10 +25,29 @@ Instant next_loss(const LocalNode& local) {
 
 }  // namespace
 
-bool Router::update() {
-  if (!out_.take_stale_routing()) return false;
+// These are cheap to compute, so their components need not announce a change.
+bool Router::update_flags() {
   auto& table = node_.table;
   const auto& changes = parts_.changes;
+  bool has_changed = false;
+  const auto set = [&](bool& flag, bool value) { has_changed |= std::exchange(flag, value) != value; };
+  set(table.awaits_cutover, parts_.cutover.following.awaits_slots());
+  set(table.lacks_data, local_.lacks_data() && !engine_.loading);
+  set(table.writes_held,
+      VSWIM_RULE(hold_writes) && (changes.hand_over.holds_writes() || local_.holds_writes_to_stop()));
+  set(table.hands_over, changes.initiator.is_commanded());
+  set(table.admits_replicas, changes.initiator.admits_replicas());
+  // FLUSHALL would tear a copy, or change what a fence holds still. So it waits until the slots are on one side or the other.
+  set(table.flushes_wait, parts_.exports.has_fence() || parts_.imports.has_fence());
+  set(table.arriving, parts_.rights.awaits_promotion());
+  set(table.handed_over, local_.is_stopping() && local_.is_replica_role());
+  return has_changed || table.waiting_keys.empty() != parts_.leaving_keys.waiting_keys().empty();
+}
+
+bool Router::update() {
+  out_.invalidate_routing(update_flags());
+  if (!out_.take_stale_routing()) return false;
+  auto& table = node_.table;
   const bool was_ok = table.cluster_ok, is_replica = local_.is_replica_role();
   gossip_.invalidate();
   node_.copy_left &= !log_.slots().owns_any();
@@ -36,24 +55,15 @@ bool Router::update() {
       table, view_, log_, settings_,
       {local_.primary_here, is_replica && engine_.is_replica, is_replica, parts_.disputes.yielding(),
        parts_.lingering.handed(), parts_.lingering.deleted(), now_ - settings_.lease_ttl,
-       parts_.cutover.following.routes(), changes.substitution.unheard()});
+       parts_.cutover.following.routes(), parts_.changes.substitution.unheard()});
   ++table.builds;
   table.policy = parts_.policy.qualifies_as_set() ? set_policy : cluster_policy;
-  table.awaits_cutover = parts_.cutover.following.awaits_slots();
-  table.lacks_data = local_.lacks_data() && !engine_.loading;
   // A shutdown ends the service but keeps the lease, so that the fence does not disconnect replicas that have to catch up.
   table.lease_until =
       local_.shutdown == ShutdownPhase::done ? LeaseDeadline(Instant::long_ago()) : local_.lease.current();
   table.lapses = local_.lease.lapses;
   const auto waiting = parts_.leaving_keys.waiting_keys();
   table.waiting_keys = {waiting.begin(), waiting.end()};
-  table.writes_held =
-      VSWIM_RULE(hold_writes) && (changes.hand_over.holds_writes() || local_.holds_writes_to_stop());
-  table.hands_over = changes.initiator.is_commanded();
-  table.admits_replicas = changes.initiator.admits_replicas();
-  table.flushes_wait = flushes_wait();
-  table.arriving = parts_.rights.awaits_promotion();
-  table.handed_over = local_.is_stopping() && is_replica;
   next_loss_ = clock_.wake_at(next_loss(local_));
   if (table.cluster_ok != was_ok)
     out_.notice("cluster state changed: " + (table.cluster_ok ? "ok" : "fail" + why_down(table)));

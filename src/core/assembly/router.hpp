@@ -10,11 +10,9 @@ class Router : Component {
   Router(Components& parts, LocalNode& node) : Component(parts), parts_(parts), node_(node) {}
   bool update();  // Returns true if it has built the table.
   void watch_failed_primaries() { out_.invalidate_routing(clock_.due(next_loss_)); }
-  void watch_fences() { out_.invalidate_routing(flushes_wait() != table_.flushes_wait); }
 
  private:
-  // FLUSHALL would tear a copy, or change what a fence holds still. So it waits until the slots are on one side or the other.
-  bool flushes_wait() const { return parts_.exports.has_fence() || parts_.imports.has_fence(); }
+  bool update_flags();
 
   Components& parts_;
   LocalNode& node_;

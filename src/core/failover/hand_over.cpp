@@ -11,11 +11,6 @@ void HandOver::offer(const Attempt& attempt) {
             HandOverOffer{local_.shard(), attempt.id, engine_.offset, *attempt.fence, history});
 }
 
-void HandOver::finish() {
-  s_.phase = Idle{};
-  out_.invalidate_routing();
-}
-
 void HandOver::on_fenced(const contract::Completed& done) {
   auto* attempt = std::get_if<Attempt>(&s_.phase);
   if (attempt == nullptr || attempt->fence) return;
@@ -25,7 +20,7 @@ void HandOver::on_fenced(const contract::Completed& done) {
   }
   if (done.outcome == contract::Outcome::unknown) return revert("the shard's log gave no answer");
   out_.warn("failover: no hand-over (" + done.text + ")");
-  finish();
+  s_.phase = Idle{};
 }
 
 void HandOver::revert(const std::string& reason) {
@@ -37,7 +32,7 @@ void HandOver::revert(const std::string& reason) {
     if (!holds<Reverting>(s_.phase) || !succeeded(done) || is_fenced()) return;
     out_.notice("failover: this node stays primary, writes go on");
     s_.is_in_doubt = false;
-    finish();
+    s_.phase = Idle{};
   });
 }
 
@@ -54,11 +49,6 @@ bool HandOver::holds_writes() const {
   const auto* attempt = std::get_if<Attempt>(&s_.phase);
   return (attempt != nullptr && attempt->fence) || holds<Reverting>(s_.phase) || is_fenced() ||
          s_.is_in_doubt;
-}
-
-void HandOver::doubt_primaryship() {
-  s_.is_in_doubt = true;
-  out_.invalidate_routing();
 }
 
 // A request that is ignored is repeated. A primary that is shutting down hands over anyway.
@@ -89,7 +79,7 @@ void HandOver::on_report() {
 
 void HandOver::step() {
   if (local_.is_replica_role()) s_.is_in_doubt = false;
-  if (!local_.primary_here) return is_idle() ? void() : finish();  // The next primary starts from the log.
+  if (!local_.primary_here) return void(s_.phase = Idle{});  // The next primary starts from the log.
   const auto when_idle = [&](Idle) {
     if (holds_writes() && !proposer_.is_busy()) revert("left over from before");
   };
@@ -99,7 +89,6 @@ void HandOver::step() {
   const auto when_attempting = [&](Attempt& attempt) {
     if (is_fenced() && attempt.writes == Writes::flowing) {
       attempt.writes = Writes::held;
-      out_.invalidate_routing();
       out_.notice("failover: writes are held");
       out_.act(CutOff{});  // A paused or blocked command would write past every check.
       out_.want_report();

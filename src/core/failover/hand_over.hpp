@@ -19,7 +19,7 @@ class HandOver : Component {
   void on_report();
   void step();
   // Another node may be named at any moment. So writes are held until the log names that node, or this one again.
-  void doubt_primaryship();
+  void doubt_primaryship() { s_.is_in_doubt = true; }
   bool holds_writes() const;
   bool is_idle() const { return holds<Idle>(s_.phase); }
   void reset() { s_ = {}; }
@@ -46,7 +46,6 @@ class HandOver : Component {
   void offer(const Attempt& attempt);
   void on_fenced(const contract::Completed& done);
   void revert(const std::string& reason);
-  void finish();
 
   Proposer& proposer_;
   const Initiator& initiator_;

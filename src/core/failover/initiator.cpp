@@ -44,7 +44,6 @@ void Initiator::abort(const std::string& reason) {
   out_.warn("failover: FAILOVER " + reason);
   s_.command =
       Aborted{std::get<Commanded>(s_.command).successor, clock_.in(attempt_timeout + request_interval)};
-  out_.invalidate_routing();
 }
 
 Reply Initiator::run_command(const Arguments& arguments) {
@@ -67,7 +66,6 @@ Reply Initiator::run_command(const Arguments& arguments) {
     return Reply::error(options.to ? "ERR FAILOVER target HOST and PORT is not a replica."
                                    : "ERR FAILOVER requires connected replicas.");
   s_.command = Commanded{*successor, clock_.in(options.timeout.value_or(attempt_timeout)), now_};
-  out_.invalidate_routing();
   return Reply::ok();
 }
 
@@ -76,7 +74,6 @@ void Initiator::step_command() {
   auto* commanded = std::get_if<Commanded>(&s_.command);
   if (local_.is_replica_role() || (commanded == nullptr && clock_.due(std::get<Aborted>(s_.command).until))) {
     s_.command = {};
-    out_.invalidate_routing();
   } else if (commanded != nullptr && clock_.due(commanded->deadline)) {
     abort("timed out. CLUSTER FAILOVER FORCE at a replica does not wait for the data");
   } else if (commanded != nullptr && clock_.every(request_interval, commanded->next_request)) {
@@ -87,15 +84,11 @@ void Initiator::step_command() {
 // The server retries a failed append each second. A failed attempt holds writes for up to 5 s, but these are refused anyway.
 void Initiator::step_disk() {
   constexpr Duration interval = seconds(1);
-  if (!local_.primary_here || !local_.lacks_room() || local_.is_stopping()) {
-    out_.invalidate_routing(admits_replicas());
-    return s_.disk.reset();
-  }
+  if (!local_.primary_here || !local_.lacks_room() || local_.is_stopping()) return s_.disk.reset();
   if (!s_.disk) s_.disk = FailingDisk{now_ + interval};
   auto replicas = local_.reachable_peers();
-  const bool admits = std::ranges::any_of(
+  s_.disk->admits_replicas = std::ranges::any_of(
       replicas, [&](const NodeId& one) { return local_.says(one, &NodeInfo::lacks_link); });
-  out_.invalidate_routing(std::exchange(s_.disk->admits_replicas, admits) != admits);
   if (!clock_.every(interval, s_.disk->next_request)) return;
   std::erase_if(replicas, [&](const NodeId& node) {
     return local_.says(node, &NodeInfo::lacks_room) ||

@@ -61,19 +61,9 @@ bool goes_on(const Event& last, const Event& next) {
          next.kind == EventKind::failed || next.kind == EventKind::back;
 }
 
-std::optional<SlotSet> slots_of_text(std::string_view text) {
-  SlotSet slots;
-  for (const auto part : split(text, ',')) {
-    const auto range = parse_range(part);
-    if (!range) return std::nullopt;
-    for (std::uint32_t slot = range->first; slot <= range->last; ++slot) slots.set(slot);
-  }
-  return slots;
-}
-
 bool unite(Event& last, const Event& next) {
   if (next.kind == EventKind::slots) {
-    const auto before = slots_of_text(last.slots), more = slots_of_text(next.slots);
+    const auto before = parse_slot_list(last.slots), more = parse_slot_list(next.slots);
     if (!before || !more) return false;
     last.slots = slots_text(*before | *more, slot_ranges_max);
   } else {

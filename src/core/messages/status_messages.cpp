@@ -144,8 +144,7 @@ bool take_field(Facts& facts, std::string_view name, std::string_view value) {
   if (name == "moves") return take_list(facts.moves, value, ';', parse_move);
   if (name == "keeps") {
     for (const auto part : split(value, ',')) {  // the last one may be "...": there are more
-      const auto range = parse_range(part).value_or(SlotRange{1, 0});
-      for (std::uint32_t slot = range.first; slot <= range.last; ++slot) facts.keeps.set(slot);
+      if (const auto range = parse_range(part)) add_range(facts.keeps, *range);
     }
   }
   return true;

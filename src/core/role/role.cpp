@@ -40,10 +40,9 @@ void Role::tell_copy_of_primary() {
 
 void Role::on_report(const EngineReport& report) {
   auto& engine = node_.engine;
-  const bool lacked_data = local_.lacks_data();
-  out_.invalidate_routing(!engine.is_known() || engine_.is_replica != report.is_replica ||
-                          engine_.loading != report.loading);
-  gossip_.invalidate(engine_.origin != report.origin || engine_.refusal != report.refusal);
+  out_.invalidate_routing(!engine.is_known() || engine_.is_replica != report.is_replica);
+  gossip_.invalidate(engine_.loading != report.loading || engine_.origin != report.origin ||
+                     engine_.refusal != report.refusal);
   const auto primary = local_.is_replica_role() ? view_.offset(log_.primaryship()->node) : std::nullopt;
   const bool is_stuck = report.offset == engine_.offset && primary && primary->history == report.history &&
                         primary->offset > report.offset;
@@ -66,7 +65,6 @@ void Role::on_report(const EngineReport& report) {
   if ((is_in_sync || (local_.primary_here && !report.is_replica)) && !known.history.empty() &&
       engine.told != known)
     out_.act(KnowHistory{engine.told.emplace(known)});
-  out_.invalidate_routing(local_.lacks_data() != lacked_data);
   uses_.changes.election.advise_rank();
 }
 

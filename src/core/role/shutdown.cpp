@@ -14,7 +14,6 @@ constexpr Duration retry_delay = milliseconds(20);
 void Shutdown::enter(ShutdownPhase phase, Instant deadline) {
   phase_ = phase;
   attempt_->deadline = deadline;
-  out_.invalidate_routing();
 }
 
 bool Shutdown::has_candidates() const {
@@ -179,7 +178,6 @@ void Shutdown::cancel() {
                                             : changes_.rights.lose_lease("it was given back");
     out_.operate(contract::ResumeLease{});
   }
-  out_.invalidate_routing();
   out_.warn("the server did not shut down: this node takes part again");
 }
 

@@ -36,7 +36,7 @@ class Outbox {
   void reply(std::optional<CommandTicket> client, Reply reply);
   void refuse(std::optional<CommandTicket> client, std::string error);
 
-  // A component calls this when something has changed that it contributes to the routing table.
+  // This is for changes of the owners or the service of slots. Router notices other changes by itself.
   void invalidate_routing(bool has_changed = true) { is_routing_stale_ |= has_changed; }
   bool take_stale_routing() { return std::exchange(is_routing_stale_, false); }
 

@@ -49,12 +49,6 @@ void Rights::expect_promotion() {
   if (!copy_.is_as_loaded()) s_.promotion_deadline = clock_.in(settings_.lease_ttl * 2);
 }
 
-void Rights::step() {
-  if (s_.promotion_deadline == Instant::long_ago() || !clock_.due(s_.promotion_deadline)) return;
-  s_.promotion_deadline = Instant::long_ago();
-  out_.invalidate_routing();
-}
-
 void Rights::reset() {
   lose_lease("this node's shard changed");
   set_primary(false);

@@ -24,7 +24,7 @@ class Rights : Component {
   bool awaits_promotion() const {
     return local_.is_named() && !local_.primary_here && now_ < s_.promotion_deadline;
   }
-  void step();
+  void step() { clock_.due(s_.promotion_deadline); }
   void reset();
 
  private:

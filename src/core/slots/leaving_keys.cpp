@@ -29,7 +29,6 @@ void LeavingKeys::request(CommandTicket client, MovingKeys keys, Duration timeou
 void LeavingKeys::settle(Settling phase) {
   s_.phase = phase;
   s_.next_request = clock_.wake_at(now_);
-  out_.invalidate_routing();
 }
 
 void LeavingKeys::give_up(std::string error) {
@@ -92,9 +91,7 @@ void LeavingKeys::step_settling() {
     if (is_migrating(local_, here.slot) && !here.names.empty()) return ask_target(std::move(here), true);
     settle({false, offset});
   }
-  if (!offset || !(is_list_paused(local_) || confirmer_.demand(*offset))) return;
-  s_.phase = Idle{};
-  out_.invalidate_routing();
+  if (offset && (is_list_paused(local_) || confirmer_.demand(*offset))) s_.phase = Idle{};
 }
 
 void LeavingKeys::step() {
