@@ -9,51 +9,38 @@ namespace vswim::core {
 
 namespace {
 
-struct SlotCounts {
-  int assigned = 0, ok = 0, pfail = 0, fail = 0;
-};
+using contract::Health;
+using ByHealth = std::map<Health, std::uint64_t>;
 
-SlotCounts count_slots(const LocalNode& local, const ToldHealth& told) {
-  SlotCounts counts;
-  for (std::size_t slot = 0; slot < slot_count; ++slot) {
-    const auto owner = local.table.owner[slot];
-    if (owner == RoutingTable::unowned) {
-      const int outside = local.table.outside_of(static_cast<Slot>(slot)) != nullptr ? 1 : 0;
-      counts.assigned += outside;
-      counts.ok += outside;
-      continue;
-    }
-    ++counts.assigned;
-    const auto& route = local.table.routes[owner];
-    const auto* primary = route.known ? local.view.member(route.primary) : nullptr;
-    const auto health = primary == nullptr ? contract::Health::fail : told.of(*primary);
-    if (health == contract::Health::fail) {
-      ++counts.fail;
-    } else if (health == contract::Health::pfail) {
-      ++counts.pfail;
-    } else {
-      ++counts.ok;
-    }
+// Slots that another cluster serves count as healthy.
+ByHealth count_slots(const LocalNode& local, const ToldHealth& told) {
+  std::vector<std::uint64_t> owned(local.table.routes.size());
+  std::uint64_t outside = 0;
+  for (Slot slot = 0; slot < slot_count; ++slot) {
+    if (local.table.owner[slot] != RoutingTable::unowned) ++owned[local.table.owner[slot]];
+    if (local.table.outside_of(slot) != nullptr) ++outside;
+  }
+  ByHealth counts{{Health::ok, outside}};
+  for (std::size_t i = 0; i < owned.size(); ++i) {
+    const auto* primary =
+        local.table.routes[i].known ? local.view.member(local.table.routes[i].primary) : nullptr;
+    counts[primary == nullptr ? Health::fail : told.of(*primary)] += owned[i];
   }
   return counts;
 }
 
-// Members by health, and those of them that are primaries with slots.
-template <class Number>
-void add_unwell(const LocalNode& local, const ToldHealth& told, const Number& number) {
-  std::uint64_t pfail = 0, fail = 0, voting_pfail = 0, voting_fail = 0;
+// Primaries with slots count as voting nodes.
+void add_unwell(const LocalNode& local, const ToldHealth& told, const auto& number) {
+  ByHealth nodes, voters;
+  const auto owners = local.shards_with_slots();
   for (const auto& [id, member] : local.view.members()) {
-    const bool voting = local.view.is_primary(id) && local.slots_of(member.shard).any();
-    const auto health = told.of(member);
-    pfail += health == contract::Health::pfail ? 1 : 0;
-    fail += health == contract::Health::fail ? 1 : 0;
-    voting_pfail += voting && health == contract::Health::pfail ? 1 : 0;
-    voting_fail += voting && health == contract::Health::fail ? 1 : 0;
+    ++nodes[told.of(member)];
+    if (local.view.is_primary(id) && owners.contains(member.shard)) ++voters[told.of(member)];
   }
-  number("cluster_nodes_pfail", pfail);
-  number("cluster_nodes_fail", fail);
-  number("cluster_voting_nodes_pfail", voting_pfail);
-  number("cluster_voting_nodes_fail", voting_fail);
+  number("cluster_nodes_pfail", nodes[Health::pfail]);
+  number("cluster_nodes_fail", nodes[Health::fail]);
+  number("cluster_voting_nodes_pfail", voters[Health::pfail]);
+  number("cluster_voting_nodes_fail", voters[Health::fail]);
 }
 
 }  // namespace
@@ -78,22 +65,20 @@ std::string cluster_info(const Components& c, Instant now) {
   };
   const auto number = [&](const char* name, std::uint64_t value) { add(name, std::to_string(value)); };
   const ToldHealth health(c.local.view);
-  const auto slots = count_slots(c.local, health);
+  auto slots = count_slots(c.local, health);
   const Instant lease_until = c.local.lease.current();
   const bool leased = now < lease_until;
-  std::set<std::uint16_t> serving(c.local.table.owner.begin(), c.local.table.owner.end());
-  serving.erase(RoutingTable::unowned);
   const auto epoch = c.local.primary_here ? c.epoch.own()
                                           : std::max(c.local.view.epoch_of(c.local.shard()),
                                                      c.local.is_replica_role() ? 0 : c.epoch.own());
   add("cluster_state", c.local.table.cluster_ok && leased ? "ok" : "fail");
-  number("cluster_slots_assigned", static_cast<std::uint64_t>(slots.assigned));
-  number("cluster_slots_ok", static_cast<std::uint64_t>(slots.ok));
-  number("cluster_slots_pfail", static_cast<std::uint64_t>(slots.pfail));
-  number("cluster_slots_fail", static_cast<std::uint64_t>(slots.fail));
+  number("cluster_slots_assigned", slots[Health::ok] + slots[Health::pfail] + slots[Health::fail]);
+  number("cluster_slots_ok", slots[Health::ok]);
+  number("cluster_slots_pfail", slots[Health::pfail]);
+  number("cluster_slots_fail", slots[Health::fail]);
   if (server_at_least(c.local, 9, 0)) add_unwell(c.local, health, number);
   number("cluster_known_nodes", c.local.view.members().size());
-  number("cluster_size", serving.size());
+  number("cluster_size", c.local.shards_with_slots().size());
   number("cluster_current_epoch", std::max(c.epoch.current(), epoch));
   number("cluster_my_epoch", epoch);
   number("cluster_stats_messages_sent", c.local.traffic.packets_out);

@@ -9,15 +9,12 @@ namespace {
 
 Reply link(const char* direction, const NodeId& peer, std::int64_t since_ms) {
   Reply::Map entry;
-  const auto add = [&](const char* name, Reply value) {
-    entry.entries.emplace_back(Reply::bulk(name), std::move(value));
-  };
-  add("direction", Reply::bulk(direction));
-  add("node", Reply::bulk(peer.hex()));
-  add("create-time", Reply::integer(since_ms));
-  add("events", Reply::bulk("r"));
-  add("send-buffer-allocated", Reply::integer(0));
-  add("send-buffer-used", Reply::integer(0));
+  add(entry, "direction", direction);
+  add(entry, "node", peer.hex());
+  add(entry, "create-time", since_ms);
+  add(entry, "events", "r");
+  add(entry, "send-buffer-allocated", 0);
+  add(entry, "send-buffer-used", 0);
   return {std::move(entry)};
 }
 

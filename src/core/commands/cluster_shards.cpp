@@ -18,20 +18,17 @@ Reply node_details(const LocalNode& local, const NodeId& id, const Caller& calle
   const auto endpoint = client_endpoint_of(local.view, local.settings, id, caller.ipv6);
   const bool primary = local.view.is_primary(id);
   Reply::Map details;
-  const auto add = [&](const char* name, Reply value) {
-    details.entries.emplace_back(Reply::bulk(name), std::move(value));
-  };
-  add("id", Reply::bulk(id.hex()));
-  if (endpoint.port != 0) add("port", Reply::integer(endpoint.port));
-  if (endpoint.tls_port != 0) add("tls-port", Reply::integer(endpoint.tls_port));
-  add("ip", Reply::bulk(endpoint.ip));
-  add("endpoint", Reply::bulk(preferred_host(endpoint, local.settings)));
-  if (!endpoint.hostname.empty()) add("hostname", Reply::bulk(endpoint.hostname));
-  add("role", Reply::bulk(primary ? "master" : "replica"));
-  add("replication-offset", Reply::integer(static_cast<std::int64_t>(offset_of(local, id))));
-  add("health", Reply::bulk(health_of(local, id, primary)));
+  add(details, "id", id.hex());
+  if (endpoint.port != 0) add(details, "port", endpoint.port);
+  if (endpoint.tls_port != 0) add(details, "tls-port", endpoint.tls_port);
+  add(details, "ip", endpoint.ip);
+  add(details, "endpoint", preferred_host(endpoint, local.settings));
+  if (!endpoint.hostname.empty()) add(details, "hostname", endpoint.hostname);
+  add(details, "role", primary ? "master" : "replica");
+  add(details, "replication-offset", static_cast<std::int64_t>(offset_of(local, id)));
+  add(details, "health", health_of(local, id, primary));
   if (server_at_least(local, 9, 1) && !endpoint.zone.empty())
-    add("availability-zone", Reply::bulk(endpoint.zone));
+    add(details, "availability-zone", endpoint.zone);
   return {std::move(details)};
 }
 
@@ -51,9 +48,9 @@ Reply cluster_shards(const LocalNode& local, const Caller& caller) {
       }
     }
     Reply::Map entry;
-    entry.entries.emplace_back(Reply::bulk("slots"), Reply{std::move(slots)});
-    entry.entries.emplace_back(Reply::bulk("nodes"), Reply{std::move(nodes)});
-    if (server_at_least(local, 9, 1)) entry.entries.emplace_back(Reply::bulk("id"), Reply::bulk(shard.hex()));
+    add(entry, "slots", Reply{std::move(slots)});
+    add(entry, "nodes", Reply{std::move(nodes)});
+    if (server_at_least(local, 9, 1)) add(entry, "id", shard.hex());
     all.push_back({std::move(entry)});
   }
   return {std::move(all)};

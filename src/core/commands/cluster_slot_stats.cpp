@@ -15,11 +15,11 @@ constexpr std::pair<const char*, Metric> metrics[] = {{"cpu-usec", &SlotUsage::c
 
 Reply stats_of(const LocalNode& local, Slot slot) {
   Reply::Map stats;
-  stats.entries.emplace_back(Reply::bulk("key-count"), Reply::integer(local.counts.keys[slot]));
+  add(stats, "key-count", local.counts.keys[slot]);
   for (const auto& [name, metric] : metrics) {
     if (!local.slot_usage) break;
     const auto value = static_cast<std::int64_t>((*local.slot_usage)[slot].*metric);
-    stats.entries.emplace_back(Reply::bulk(name), Reply::integer(value));
+    add(stats, name, value);
   }
   return {Reply::Array{Reply::integer(slot), {std::move(stats)}}};
 }

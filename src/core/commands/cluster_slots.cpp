@@ -18,12 +18,9 @@ Reply node_entry(const LocalNode& local, const NodeId& id, const Caller& caller)
   entry.push_back(Reply::integer(endpoint.client_port(caller.tls)));
   entry.push_back(Reply::bulk(id.hex()));
   Reply::Map more;
-  if (type != "ip") more.entries.emplace_back(Reply::bulk("ip"), Reply::bulk(endpoint.ip));
-  if (type != "hostname" && !endpoint.hostname.empty()) {
-    more.entries.emplace_back(Reply::bulk("hostname"), Reply::bulk(endpoint.hostname));
-  }
-  if (server_at_least(local, 9, 1) && !endpoint.zone.empty())
-    more.entries.emplace_back(Reply::bulk("availability-zone"), Reply::bulk(endpoint.zone));
+  if (type != "ip") add(more, "ip", endpoint.ip);
+  if (type != "hostname" && !endpoint.hostname.empty()) add(more, "hostname", endpoint.hostname);
+  if (server_at_least(local, 9, 1) && !endpoint.zone.empty()) add(more, "availability-zone", endpoint.zone);
   entry.push_back({std::move(more)});
   return {std::move(entry)};
 }

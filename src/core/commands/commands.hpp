@@ -9,10 +9,18 @@ namespace vswim::core {
 void accept_command(Components& c, status::Requests& status, const Invocation& call);
 
 void slot_command(Components& c, Command command, const Invocation& call);
-void setslot_command(Components& c, const Invocation& call);
-void migration_command(Components& c, Command command, const Invocation& call);
-void admin_command(Components& c, Command command, const Invocation& call);
+void setslot(Components& c, const Invocation& call, bool replicated = false);
+void migrate_slots(Components& c, const Invocation& call);
+void cancel_migrations(Components& c, const Invocation& call);
+Reply migrations_reply(Components& c);
+void meet(Components& c, const Invocation& call);
+void forget(Components& c, const Invocation& call);
+void replicate(Components& c, const Invocation& call);
+void reset(Components& c, const Invocation& call);
+Reply failover(Components& c, const Arguments& a);
 void count_keys(Components& c, const Invocation& call);
+void list_keys(Components& c, const Invocation& call);
+void flush_slot(Components& c, const Invocation& call);
 // Runs `then` when the replicas have all, or refuses the command at `limit`. Returns false if there is nobody to wait for.
 bool wait_for_replicas(Components& c, const Invocation& call, Instant limit,
                        std::function<void(const Invocation&)> then);

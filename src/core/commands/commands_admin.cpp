@@ -42,6 +42,8 @@ Ended then_empty(Components& c, Ended ended) {
   };
 }
 
+}  // namespace
+
 void meet(Components& c, const Invocation& call) {
   const auto& a = call.arguments;
   const auto refuse = [&](std::string text) { c.out.refuse(call.ticket, std::move(text)); };
@@ -79,17 +81,15 @@ void forget(Components& c, const Invocation& call) {
   });
 }
 
-void replicate_no_one(Components& c, const Invocation& call) {
-  if (!equal_ignoring_case(call.arguments[1], "no") || !equal_ignoring_case(call.arguments[2], "one"))
-    return c.out.refuse(call.ticket, "ERR wrong number of arguments for 'cluster|replicate' command");
-  if (!c.local.is_replica_role()) return c.out.reply(call.ticket, Reply::ok());
-  leave(c, call, contract::RemoveFromShard{{}, c.local.self()}, then_empty(c, [](bool) {}));
-}
-
 void replicate(Components& c, const Invocation& call) {
   const auto& a = call.arguments;
   const auto refuse = [&](std::string text) { c.out.refuse(call.ticket, std::move(text)); };
-  if (a.size() == 3) return replicate_no_one(c, call);
+  if (a.size() == 3) {
+    if (!equal_ignoring_case(a[1], "no") || !equal_ignoring_case(a[2], "one"))
+      return refuse("ERR wrong number of arguments for 'cluster|replicate' command");
+    if (!c.local.is_replica_role()) return c.out.reply(call.ticket, Reply::ok());
+    return leave(c, call, contract::RemoveFromShard{{}, c.local.self()}, then_empty(c, [](bool) {}));
+  }
   if (a.size() > 3) return refuse(subcommand_syntax_error(a[0]));
   const auto node = known_node(c.local, a[1]);
   if (!node) return c.out.reply(call.ticket, unknown_node(a[1]));
@@ -138,20 +138,6 @@ Reply failover(Components& c, const Arguments& a) {
   return c.changes.manual.start(a.size() < 2                         ? Mode::planned
                                 : equal_ignoring_case(a[1], "force") ? Mode::force
                                                                      : Mode::takeover);
-}
-
-}  // namespace
-
-void admin_command(Components& c, Command command, const Invocation& call) {
-  switch (command) {
-    case Command::meet: return meet(c, call);
-    case Command::forget: return forget(c, call);
-    case Command::replicate: return replicate(c, call);
-    case Command::reset: return reset(c, call);
-    case Command::set_config_epoch: return c.out.reply(call.ticket, c.epoch.set(call.arguments[1]));
-    case Command::bumpepoch: return c.out.reply(call.ticket, c.epoch.bump());
-    default: return c.out.reply(call.ticket, failover(c, call.arguments));
-  }
 }
 
 }  // namespace vswim::core

@@ -73,11 +73,15 @@ std::string parse_gift(const LocalNode& local, const Arguments& a, std::size_t& 
   return "";
 }
 
-SlotSet slots_under_way(const LocalNode& local) {
-  SlotSet slots;
-  for (const auto& [id, job] : local.log.exports()) slots |= job.value.slots;
-  return slots;
+std::string ranges_of(const SlotSet& slots) {
+  std::string text;
+  for (const auto& range : runs(slots)) {
+    text += (text.empty() ? "" : " ") + std::to_string(range.first) + "-" + std::to_string(range.last);
+  }
+  return text;
 }
+
+}  // namespace
 
 void migrate_slots(Components& c, const Invocation& call) {
   const auto refuse = [&](std::string text) { c.out.refuse(call.ticket, std::move(text)); };
@@ -99,9 +103,9 @@ void migrate_slots(Components& c, const Invocation& call) {
     seen |= gift.slots;
     gifts.push_back(std::move(gift));
   }
-  const auto busy =
-      slots_where(c.local, seen, [](const SlotEntry& e) { return e.state != SlotState::active; });
-  if (const auto taken = (slots_under_way(c.local) & seen) | busy; taken.any())
+  auto taken = slots_where(c.local, seen, [](const SlotEntry& e) { return e.state != SlotState::active; });
+  for (const auto& [id, job] : c.local.log.exports()) taken |= job.value.slots & seen;
+  if (taken.any())
     return refuse("ERR I am already migrating slot " + std::to_string(runs(taken).front().first) + ".");
   c.exports.begin(gifts, c.waits.waiting_client(call));
 }
@@ -114,48 +118,26 @@ void cancel_migrations(Components& c, const Invocation& call) {
   c.exports.cancel_all(call);
 }
 
-std::string ranges_of(const SlotSet& slots) {
-  std::string text;
-  for (const auto& range : runs(slots)) {
-    text += (text.empty() ? "" : " ") + std::to_string(range.first) + "-" + std::to_string(range.last);
-  }
-  return text;
-}
-
 Reply migrations_reply(Components& c) {
   c.migrations.drop_old();
   Reply::Array all;
   for (const auto& record : c.migrations.all()) {
     Reply::Map map;
-    const auto text = [&](const char* name, std::string value) {
-      map.entries.emplace_back(Reply::bulk(name), Reply::bulk(std::move(value)));
-    };
-    const auto number = [&](const char* name, std::int64_t value) {
-      map.entries.emplace_back(Reply::bulk(name), Reply{value});
-    };
-    text("name", record.job.hex());
-    text("operation", record.import ? "IMPORT" : "EXPORT");
-    text("slot_ranges", ranges_of(record.slots));
-    text("target_node", record.target.hex());
-    text("source_node", record.source.hex());
-    number("create_time", record.created_s);
-    number("last_update_time", record.updated_s);
-    number("last_ack_time", record.acknowledged_s);
-    text("state", record.state);
-    text("message", record.message);
-    number("cow_size", 0);
-    number("remaining_repl_size", static_cast<std::int64_t>(record.remaining_bytes));
+    add(map, "name", record.job.hex());
+    add(map, "operation", record.import ? "IMPORT" : "EXPORT");
+    add(map, "slot_ranges", ranges_of(record.slots));
+    add(map, "target_node", record.target.hex());
+    add(map, "source_node", record.source.hex());
+    add(map, "create_time", record.created_s);
+    add(map, "last_update_time", record.updated_s);
+    add(map, "last_ack_time", record.acknowledged_s);
+    add(map, "state", record.state);
+    add(map, "message", record.message);
+    add(map, "cow_size", 0);
+    add(map, "remaining_repl_size", static_cast<std::int64_t>(record.remaining_bytes));
     all.push_back(Reply{std::move(map)});
   }
   return {std::move(all)};
-}
-
-}  // namespace
-
-void migration_command(Components& c, Command command, const Invocation& call) {
-  if (command == Command::migrateslots) return migrate_slots(c, call);
-  if (command == Command::cancelslotmigrations) return cancel_migrations(c, call);
-  c.out.reply(call.ticket, migrations_reply(c));
 }
 
 }  // namespace vswim::core

@@ -127,10 +127,8 @@ void node_here(Components& c, const Invocation& call, const Setslot& wanted) {
     if (!open) return c.out.reply(call.ticket, Reply::ok());
     return submit(c, call, {wanted.slot, {SlotState::active, 0, {}}, {SlotState::migrating}});
   }
-  const auto owner = c.local.table.owner[wanted.slot];
-  const auto keys =
-      owner == RoutingTable::unowned ? KeysLeft::refuse : keys_left_at(c.local.table.routes[owner].shard);
-  c.taker.take(wanted.slot, keys, c.waits.waiting_client(call));
+  const auto owner = c.local.owner_of(wanted.slot);
+  c.taker.take(wanted.slot, owner ? keys_left_at(*owner) : KeysLeft::refuse, c.waits.waiting_client(call));
 }
 
 // On any other: the owner gives the slot away, whoever does not own it has nothing to change.
@@ -150,6 +148,8 @@ void node_elsewhere(Components& c, const Invocation& call, const Setslot& wanted
   }
   c.giver.give(wanted.slot, wanted.shard, c.waits.waiting_client(call));
 }
+
+}  // namespace
 
 void setslot(Components& c, const Invocation& call, bool replicated) {
   const auto& a = call.arguments;
@@ -185,9 +185,5 @@ void setslot(Components& c, const Invocation& call, bool replicated) {
       return wanted.node == c.local.self() ? node_here(c, call, wanted) : node_elsewhere(c, call, wanted);
   }
 }
-
-}  // namespace
-
-void setslot_command(Components& c, const Invocation& call) { setslot(c, call, false); }
 
 }  // namespace vswim::core

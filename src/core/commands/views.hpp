@@ -20,6 +20,16 @@ Reply cluster_slot_stats(const LocalNode& local, const std::vector<std::string>&
 std::string cluster_info(const Components& c, Instant now);
 std::string awaited_replicas(const Components& c);
 
+inline void add(Reply::Map& map, const char* name, Reply value) {
+  map.entries.emplace_back(Reply::bulk(name), std::move(value));
+}
+inline void add(Reply::Map& map, const char* name, std::string text) {
+  add(map, name, Reply::bulk(std::move(text)));
+}
+inline void add(Reply::Map& map, const char* name, std::int64_t number) {
+  add(map, name, Reply::integer(number));
+}
+
 // Some replies differ between releases of the server.
 bool server_at_least(const LocalNode& local, int major, int minor);
 std::vector<NodeId> replicas_of(const LocalNode& local, const NodeId& primary);

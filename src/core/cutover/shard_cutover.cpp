@@ -5,6 +5,7 @@
 
 #include "base/assert.hpp"
 #include "base/mutation.hpp"
+#include "base/overloaded.hpp"
 #include "core/cutover/reservation.hpp"
 #include "core/cutover/write_block.hpp"
 #include "core/protocol/reply.hpp"
@@ -89,12 +90,9 @@ void ShardCutover::on_written(bool committed) {
 }
 
 Stage ShardCutover::reached() const {
-  const auto is_in = [&]<class... Phases>(Phases...) {
-    return (std::holds_alternative<Phases>(phase_) || ...);
-  };
-  if (is_in(Idle{}, Preparing{}, Reserving{}, Releasing{}, Erasing{})) return Stage::none;
-  if (is_in(Prepared{}, Pausing{}, CatchingUp{})) return Stage::prepared;
-  return is_in(Closing{}, Recording{}) && record_.is_complete ? Stage::complete : Stage::paused;
+  if (holds<Idle, Preparing, Reserving, Releasing, Erasing>(phase_)) return Stage::none;
+  if (holds<Prepared, Pausing, CatchingUp>(phase_)) return Stage::prepared;
+  return holds<Closing, Recording>(phase_) && record_.is_complete ? Stage::complete : Stage::paused;
 }
 
 std::optional<ServerResponse> ShardCutover::call(ServerCommands commands, Output& out) {

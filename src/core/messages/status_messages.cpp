@@ -27,6 +27,10 @@ constexpr std::array flags = {
     Flag{"stalled", &Facts::stalled},     Flag{"leads", &Facts::leads},
     Flag{"majority", &Facts::majority},   Flag{"refuses-writes", &Facts::refuses_writes},
     Flag{"gives-way", &Facts::gives_way}, Flag{"follows", &Facts::follows}};
+constexpr std::array counts = {
+    std::pair("keys", &Facts::keys), std::pair("follow-lag", &Facts::follow_lag_ms),
+    std::pair("needs", &Facts::replicas_needed), std::pair("confirming", &Facts::confirming_replicas),
+    std::pair("fitness", &Facts::fitness)};
 
 template <class Items, class Text>
 std::string joined(const Items& items, char separator, const Text& text) {
@@ -60,11 +64,7 @@ std::string facts_text(const Facts& facts) {
   add("lacks-tcp", joined(facts.lacks_tcp, ',', hex));
   add("lacks-udp", joined(facts.lacks_udp, ',', hex));
   add("keeps", slots_text(facts.keeps, slot_ranges_max));
-  add("keys", facts.keys == 0 ? "" : std::to_string(facts.keys));
-  add("follow-lag", facts.follow_lag_ms == 0 ? "" : std::to_string(facts.follow_lag_ms));
-  add("needs", facts.replicas_needed == 0 ? "" : std::to_string(facts.replicas_needed));
-  add("confirming", facts.confirming_replicas == 0 ? "" : std::to_string(facts.confirming_replicas));
-  add("fitness", facts.fitness == 0 ? "" : std::to_string(facts.fitness));
+  for (const auto& [name, field] : counts) add(name, facts.*field == 0 ? "" : std::to_string(facts.*field));
   add("version", facts.version.known() ? version_text(facts.version) : "");
   add("awaits", joined(facts.awaits, ',', hex));
   add("seen", joined(facts.seen, ',', [](const Seen& seen) {
@@ -126,11 +126,9 @@ bool take_field(Facts& facts, std::string_view name, std::string_view value) {
   if (name == "outage") return word(facts.outage);
   if (name == "offset") return number(facts.offset);
   if (name == "lease") return number(facts.lease_ms);
-  if (name == "keys") return number(facts.keys);
-  if (name == "follow-lag") return number(facts.follow_lag_ms);
-  if (name == "needs") return number(facts.replicas_needed);
-  if (name == "confirming") return number(facts.confirming_replicas);
-  if (name == "fitness") return number(facts.fitness);
+  for (const auto& [known, field] : counts) {
+    if (name == known) return number(facts.*field);
+  }
   if (name == "version") facts.version = parse_version(value).value_or(DataVersion{});
   if (name == "seen") return take_list(facts.seen, value, ',', parse_seen);
   if (name == "voters") return take_list(facts.voters, value, ',', parse_voter);
@@ -206,9 +204,7 @@ std::optional<Message> decode_status(std::string_view bytes) {
     const auto number = parse_number(bytes.substr(0, end), number_max);
     if (!number || end == std::string_view::npos) return std::nullopt;
     const auto rest = bytes.substr(end + 1);
-    if (kind == events_kind) {
-      return Answer{*number, parse_events(rest)};
-    }
+    if (kind == events_kind) return Answer{*number, parse_events(rest)};
     auto facts = parse_facts(rest);
     return facts ? std::optional<Message>(Answer{*number, std::move(*facts)}) : std::nullopt;
   }

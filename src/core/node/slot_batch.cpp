@@ -13,8 +13,7 @@ contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const
       after[next % bucket_slots] = change(static_cast<Slot>(next), before[next % bucket_slots]);
     if (after == before) continue;
     const auto text = bucket_text(b, after);
-    const auto key = slots_key(b);
-    batch.push_back({key, text.empty() ? std::nullopt : std::optional(text), local.log.revision(key)});
+    batch.push_back(local.log_write(slots_key(b), text.empty() ? std::nullopt : std::optional(text)));
   }
   return batch;
 }
@@ -29,16 +28,12 @@ contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots) {
 SlotSet slots_where(const LocalNode& local, const SlotSet& among,
                     const std::function<bool(const SlotEntry&)>& is) {
   SlotSet found;
-  for (auto slot = among._Find_first(); slot < slot_count; slot = among._Find_next(slot)) {
-    if (is(local.log.slots().at(static_cast<Slot>(slot)))) found.set(slot);
-  }
+  for (const Slot slot : slot_list(among)) found[slot] = is(local.log.slots().at(slot));
   return found;
 }
 
 SlotSet with_keys(const LocalNode& local, SlotSet slots) {
-  for (auto slot = slots._Find_first(); slot < slot_count; slot = slots._Find_next(slot)) {
-    if (local.counts.keys[slot] == 0) slots.reset(slot);
-  }
+  for (const Slot slot : slot_list(slots)) slots[slot] = local.counts.keys[slot] != 0;
   return slots;
 }
 

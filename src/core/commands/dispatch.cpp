@@ -1,4 +1,4 @@
-// Subcommands that only read, and the dispatch.
+// Passes each subcommand of CLUSTER to its handler.
 #include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
@@ -21,41 +21,11 @@ Reply list_replicas(const Components& c, const Invocation& call) {
   return {std::move(lines)};
 }
 
-void leave_to_engine(Components& c, const ListKeys& listing) {
-  c.out.forget_client(listing.ticket);
-  c.out.act(ListKeys{listing});
-}
-
-void list_keys(Components& c, const Invocation& call) {
-  const auto slot = parse_integer(call.arguments[1]);
-  const auto count = parse_integer(call.arguments[2]);
-  if (!slot || !count) return c.out.refuse(call.ticket, not_an_integer);
-  if (*slot < 0 || *slot >= slot_count || *count < 0)
-    return c.out.refuse(call.ticket, "ERR Invalid slot or number of keys");
-  if (*count == 0 || c.local.counts.keys[static_cast<std::size_t>(*slot)] == 0)
-    return c.out.reply(call.ticket, {Reply::Array{}});
-  leave_to_engine(c, {call.ticket, static_cast<Slot>(*slot), *count});
-}
-
-// The keys that are there when it comes, in the background as DropSlots: ASYNC and SYNC are the same here.
-void flush_slot(Components& c, const Invocation& call) {
-  const auto& a = call.arguments;
-  const auto refuse = [&](const char* text) { c.out.refuse(call.ticket, text); };
-  const auto slot = parse_slot(a[1]);
-  if (!slot) return refuse("ERR Invalid or out of range slot");
-  if (a.size() > 3 ||
-      (a.size() == 3 && !equal_ignoring_case(a[2], "sync") && !equal_ignoring_case(a[2], "async")))
-    return refuse("ERR syntax error");
-  if (c.local.is_replica_role()) return refuse("READONLY You can't write against a read only replica.");
-  if (!c.local.primary_here) return refuse("CLUSTERDOWN The cluster is down");
-  if (c.local.counts.keys[*slot] == 0) return c.out.reply(call.ticket, Reply::ok());
-  leave_to_engine(c, {call.ticket, *slot, -1});
-}
-
 // Of a cluster that is elsewhere as a whole.
 std::optional<Reply> view_outside(const Components& c, Command command, const Caller& caller) {
   const bool tells_all = command == Command::slots || command == Command::shards || command == Command::nodes;
-  if (tells_all && c.cutover.following.is_starting())
+  if (!tells_all) return std::nullopt;
+  if (c.cutover.following.is_starting())
     return Reply::error("LOADING this server looks for its place in the cluster that swim.follow names");
   const auto is_here = [](auto owner) { return owner != RoutingTable::unowned; };
   if (!c.local.table.outside || std::ranges::any_of(c.local.table.owner, is_here)) return std::nullopt;
@@ -68,29 +38,6 @@ std::optional<Reply> view_outside(const Components& c, Command command, const Ca
   return verbatim(source::nodes_as_seen_by(
       nodes_for_client(topology->nodes_text, topology->ports, caller.tls), c.local.self().hex(),
       {own.ip, own.client_port(caller.tls)}, followed == nullptr ? "-" : followed->id));
-}
-
-Reply view_command(Components& c, Command command, const Invocation& call) {
-  if (auto reply = view_outside(c, command, call.caller)) return std::move(*reply);
-  switch (command) {
-    case Command::count_failure_reports:
-      if (!known_node(c.local, call.arguments[1])) return unknown_node(call.arguments[1]);
-      return Reply::integer(0);
-    case Command::help: return help_reply();
-    case Command::info: return verbatim(cluster_info(c, c.local.clock.now));
-    case Command::keyslot: return Reply::integer(key_slot(call.arguments[1]));
-    case Command::links: return cluster_links(c.local);
-    case Command::slot_stats: return cluster_slot_stats(c.local, call.arguments);
-    case Command::myid:
-      return Reply::bulk((c.local.self().is_nil() ? c.local.introduced_node : c.local.self()).hex());
-    case Command::myshardid:
-      return Reply::bulk((c.local.shard().is_nil() ? c.local.introduced_shard : c.local.shard()).hex());
-    case Command::nodes: return verbatim(cluster_nodes(c, call.caller));
-    case Command::replicas: return list_replicas(c, call);
-    case Command::saveconfig: return Reply::ok();
-    case Command::shards: return cluster_shards(c.local, call.caller);
-    default: return cluster_slots(c, call.caller);
-  }
 }
 
 // Returns the error for a command that a set or an arbiter does not offer, or an empty text.
@@ -112,49 +59,56 @@ std::string refusal_in_set(const Components& c, Command command, const Arguments
 }
 
 void run_command(Components& c, status::Requests& status, const Invocation& call) {
-  const auto parsed = parse_command(call.arguments);
-  if (!parsed.command) return c.out.refuse(call.ticket, parsed.error);
-  if (auto refusal = refusal_in_set(c, *parsed.command, call.arguments); !refusal.empty())
+  const auto [command, error] = parse_command(call.arguments);
+  if (!command) return c.out.refuse(call.ticket, error);
+  if (auto refusal = refusal_in_set(c, *command, call.arguments); !refusal.empty())
     return c.out.refuse(call.ticket, std::move(refusal));
-  switch (*parsed.command) {
-    case Command::enable:
-    case Command::disable: return c.policy.enable(call, *parsed.command == Command::enable);
-    case Command::handover: return c.out.reply(call.ticket, c.changes.initiator.run_command(call.arguments));
+  const auto& a = call.arguments;
+  const auto& local = c.local;
+  const auto reply = [&](Reply value) { c.out.reply(call.ticket, std::move(value)); };
+  if (auto outside = view_outside(c, *command, call.caller)) return reply(std::move(*outside));
+  switch (*command) {
     case Command::addslots:
     case Command::addslotsrange:
     case Command::delslots:
     case Command::delslotsrange:
-    case Command::flushslots: return slot_command(c, *parsed.command, call);
-    case Command::setslot: return setslot_command(c, call);
-    case Command::migrateslots:
-    case Command::getslotmigrations:
-    case Command::cancelslotmigrations: return migration_command(c, *parsed.command, call);
-    case Command::bumpepoch:
-    case Command::failover:
-    case Command::forget:
-    case Command::meet:
-    case Command::replicate:
-    case Command::reset:
-    case Command::set_config_epoch: return admin_command(c, *parsed.command, call);
-    case Command::countkeysinslot: return count_keys(c, call);
-    case Command::getkeysinslot: return list_keys(c, call);
-    case Command::flushslot: return flush_slot(c, call);
-    case Command::status: return status.status_command(call);
-    case Command::follow: return c.cutover.commands.run(call);
-    case Command::events: return status.events_command(call);
+    case Command::flushslots: return slot_command(c, *command, call);
+    case Command::bumpepoch: return reply(c.epoch.bump());
+    case Command::cancelslotmigrations: return cancel_migrations(c, call);
     case Command::count_failure_reports:
-    case Command::help:
-    case Command::info:
-    case Command::keyslot:
-    case Command::links:
+      return reply(known_node(local, a[1]) ? Reply::integer(0) : unknown_node(a[1]));
+    case Command::countkeysinslot: return count_keys(c, call);
+    case Command::disable: return c.policy.enable(call, false);
+    case Command::enable: return c.policy.enable(call, true);
+    case Command::events: return status.events_command(call);
+    case Command::failover: return reply(failover(c, a));
+    case Command::flushslot: return flush_slot(c, call);
+    case Command::follow: return c.cutover.commands.run(call);
+    case Command::forget: return forget(c, call);
+    case Command::getkeysinslot: return list_keys(c, call);
+    case Command::getslotmigrations: return reply(migrations_reply(c));
+    case Command::handover: return reply(c.changes.initiator.run_command(a));
+    case Command::help: return reply(help_reply());
+    case Command::info: return reply(verbatim(cluster_info(c, local.clock.now)));
+    case Command::keyslot: return reply(Reply::integer(key_slot(a[1])));
+    case Command::links: return reply(cluster_links(local));
+    case Command::meet: return meet(c, call);
+    case Command::migrateslots: return migrate_slots(c, call);
     case Command::myid:
+      return reply(Reply::bulk((local.self().is_nil() ? local.introduced_node : local.self()).hex()));
     case Command::myshardid:
-    case Command::nodes:
-    case Command::replicas:
-    case Command::saveconfig:
-    case Command::shards:
-    case Command::slot_stats:
-    case Command::slots: return c.out.reply(call.ticket, view_command(c, *parsed.command, call));
+      return reply(Reply::bulk((local.shard().is_nil() ? local.introduced_shard : local.shard()).hex()));
+    case Command::nodes: return reply(verbatim(cluster_nodes(c, call.caller)));
+    case Command::replicas: return reply(list_replicas(c, call));
+    case Command::replicate: return replicate(c, call);
+    case Command::reset: return reset(c, call);
+    case Command::saveconfig: return reply(Reply::ok());
+    case Command::set_config_epoch: return reply(c.epoch.set(a[1]));
+    case Command::setslot: return setslot(c, call);
+    case Command::shards: return reply(cluster_shards(local, call.caller));
+    case Command::slot_stats: return reply(cluster_slot_stats(local, a));
+    case Command::slots: return reply(cluster_slots(c, call.caller));
+    case Command::status: return status.status_command(call);
   }
 }
 
