@@ -1,5 +1,6 @@
 #include "core/failover/election.hpp"
 
+#include "base/assert.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
@@ -93,6 +94,7 @@ bool Election::another_has_confirmed(Instant since) const {
 void Election::decide(Instant since) {
   constexpr Duration turn_per_rank = milliseconds(250);
   constexpr std::uint32_t most_turns = 8, most_turns_for_file = 24;
+  VSWIM_ASSERT(local_.is_replica_role() && !local_.is_stopping(), "only a running replica stands");
   const Candidate self{local_.self(),       candidate_offset(local_),    uses_.eligibility.is_synced(),
                        loaded_term(local_), uses_.eligibility.version(), priority_of(local_, local_.self())};
   const auto others = rivals(since);
@@ -115,6 +117,7 @@ void Election::decide(Instant since) {
 }
 
 void Election::on_proposed(const contract::Completed& done) {
+  VSWIM_ASSERT(holds<Proposing>(s_.phase), "an election waits for the outcome of its proposal");
   if (succeeded(done)) {
     uses_.restart.on_elected();
     s_.phase = Idle{};

@@ -1,5 +1,6 @@
 #include "core/formation/dealing.hpp"
 
+#include "base/assert.hpp"
 #include "core/placement/picture.hpp"
 
 namespace vswim::core {
@@ -44,6 +45,7 @@ void Dealing::write(const std::optional<FormationWord>& value) {
 }
 
 void Dealing::deal(std::vector<PlacedServer> servers) {
+  VSWIM_ASSERT(has_enough_grants(), "only a server with a majority of the grants deals");
   const auto& grants = s_.campaign->grants;
   std::erase_if(servers, [&](const auto& one) {
     return !grants.contains(one.id) || local_.says(one.id, &NodeInfo::arbiter);

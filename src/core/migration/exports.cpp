@@ -1,5 +1,6 @@
 #include "core/migration/exports.hpp"
 
+#include "base/assert.hpp"
 #include "core/node/slot_batch.hpp"
 
 namespace vswim::core {
@@ -68,6 +69,7 @@ bool Exports::has_fence() const {
 }
 
 void Exports::close(const JobId& id, Job& job, contract::Batch batch) {
+  VSWIM_ASSERT(local_.primary_here, "only the primary ends an export");
   if (!operations_.may_follow(job.write)) return;
   batch.push_back(local_.log_write(export_key(id), std::nullopt));
   job.write = operations_.write_log(std::move(batch));

@@ -1,4 +1,5 @@
 // The part of Imports that receives the keys, hands them to the engine and waits for the replicas.
+#include "base/assert.hpp"
 #include "core/migration/imports.hpp"
 #include "core/node/slot_batch.hpp"
 
@@ -70,6 +71,8 @@ void Imports::step_copying(const JobId& id, const ImportRegister& reg, Attempt& 
 }
 
 void Imports::activate(const JobId& id, ImportRegister reg, Job& job) {
+  VSWIM_ASSERT((holds<Replicating, Activating>(job.attempt.phase)),
+               "slots become active only after the copy has ended");
   const auto claim = [&](Slot slot, const SlotEntry& entry) {
     return SlotEntry{SlotState::active, next_claim(std::max(local_.claim_seen(slot), entry.claim)), {}};
   };

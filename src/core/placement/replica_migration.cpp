@@ -1,5 +1,6 @@
 #include "core/placement/replica_migration.hpp"
 
+#include "base/assert.hpp"
 #include "core/placement/picture.hpp"
 
 namespace vswim::core {
@@ -70,8 +71,9 @@ void ReplicaMigration::tick() {
   for (const Duration delay : {seconds(5), seconds(15)}) {
     const auto plan =
         plan_replicas(picture, settings_.shards == 0 ? 0 : wanted_replicas(settings_), barrier(settings_));
-    if (const auto own = plan.find(local_.self());
-        own != plan.end() && now_ >= orphaned_.at(own->second) + delay) {
+    const auto own = plan.find(local_.self());
+    VSWIM_ASSERT(own == plan.end() || orphaned_.contains(own->second), "a replica is sent only to an orphan");
+    if (own != plan.end() && now_ >= orphaned_.at(own->second) + delay) {
       s_.request = {rng_.next() >> 2, own->second, now_};
       return out_.send(*view_.primary_of(own->second), MoveQuestion{own->second, s_.request->number});
     }
