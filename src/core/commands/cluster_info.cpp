@@ -1,6 +1,7 @@
 // CLUSTER INFO: every native field (exporters read them by name), then swim_* fields of this implementation.
 #include <cstdio>
 
+#include "base/joined.hpp"
 #include "core/commands/views.hpp"
 #include "core/node/source_records.hpp"
 #include "core/status/gather.hpp"
@@ -52,10 +53,8 @@ bool server_at_least(const LocalNode& local, int major, int minor) {
 }
 
 std::string awaited_replicas(const Components& c) {
-  std::string text;
-  for (const auto& node : c.changes.confirmer.awaited_replicas())
-    text += (text.empty() ? "" : " ") + c.events.address_of(node);
-  return text;
+  return joined(c.changes.confirmer.awaited_replicas(), " ",
+                [&](const NodeId& node) { return c.events.address_of(node); });
 }
 
 std::string cluster_info(const Components& c, Instant now) {

@@ -1,4 +1,5 @@
 // CLUSTER MIGRATESLOTS, GETSLOTMIGRATIONS and CANCELSLOTMIGRATIONS, as Valkey 9 names and answers them.
+#include "base/joined.hpp"
 #include "base/text.hpp"
 #include "core/commands/commands.hpp"
 #include "core/commands/views.hpp"
@@ -74,11 +75,8 @@ std::string parse_gift(const LocalNode& local, const Arguments& a, std::size_t& 
 }
 
 std::string ranges_of(const SlotSet& slots) {
-  std::string text;
-  for (const auto& range : runs(slots)) {
-    text += (text.empty() ? "" : " ") + std::to_string(range.first) + "-" + std::to_string(range.last);
-  }
-  return text;
+  return joined(runs(slots), " ",
+                [](SlotRange run) { return std::to_string(run.first) + "-" + std::to_string(run.last); });
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "core/cutover/configuration_sync.hpp"
 
+#include "base/joined.hpp"
 #include "core/protocol/info.hpp"
 
 namespace vswim::core::cutover {
@@ -7,13 +8,6 @@ namespace vswim::core::cutover {
 namespace {
 
 constexpr Duration comparison_interval = seconds(10), retry_interval = milliseconds(500);
-
-template <class Names>
-std::string listed(const Names& names) {
-  std::string text;
-  for (const auto& name : names) text += (text.empty() ? "" : ", ") + name;
-  return text;
-}
 
 }  // namespace
 
@@ -42,7 +36,7 @@ void ConfigurationSync::on_users_changed(const ServerResponse& response) {
   }
   if (copied.empty()) return;
   out_.note(difference.has_acl_file ? NoteLevel::notice : NoteLevel::warning,
-            "users that came from the other cluster: " + listed(copied) +
+            "users that came from the other cluster: " + joined(copied, ", ") +
                 (difference.has_acl_file ? "" : "; they are in memory only until CONFIG REWRITE"));
   if (!difference.has_acl_file) s_.unsaved_users.insert(copied.begin(), copied.end());
 }
@@ -88,7 +82,7 @@ std::vector<std::string> ConfigurationSync::remarks() const {
   if (!s_.unsaved_users.empty())
     remarks.push_back(
         "users that came from the other cluster are in memory only, and CONFIG REWRITE keeps them: " +
-        listed(s_.unsaved_users));
+        joined(s_.unsaved_users, ", "));
   if (following_.is_follower() && engine_.replicas < settings_.replicas_needed)
     remarks.push_back(
         "after a takeover its shard refuses writes until it has enough replicas: "

@@ -1,5 +1,6 @@
 #include "core/failover/restart.hpp"
 
+#include "base/joined.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
@@ -204,8 +205,8 @@ void Restart::step_asking(Asking& asking) {
         "restart: this node came back empty while a replica holds data but may not stand: the shard "
         "stays down; fail over to that replica by hand");
   if (verdict != RestartVerdict::wait || !view.keeper_silent || !view.patience_over) return;
-  std::string silent;
-  for (const auto& node : awaited_holders()) silent += (silent.empty() ? "" : ", ") + local_.name_of(node);
+  const auto silent =
+      joined(awaited_holders(), ", ", [&](const NodeId& node) { return local_.name_of(node); });
   asking.waiting_note(out_, NoteLevel::warning,
                       "restart: waiting for " + silent +
                           ", which may have writes that were confirmed to clients and are not here. "

@@ -4,10 +4,9 @@
 #include <array>
 #include <cstdio>
 #include <ctime>
-#include <limits>
 
-#include "base/text.hpp"
 #include "core/registers/metadata.hpp"
+#include "core/registers/record_codec.hpp"
 
 namespace vswim::core::status {
 
@@ -19,11 +18,9 @@ constexpr std::array<const char*, 12> names = {"started",     "joined",   "forgo
 constexpr std::size_t nodes_max = 8;  // of an event
 constexpr std::size_t text_bytes_max = 4'096;
 constexpr std::int64_t goes_on_ms = 5'000, moves_on_ms = 600'000;
-constexpr std::uint64_t number_max = 9'000'000'000'000'000'000;
 
 std::string list_text(const Event& event) {
-  std::string text;
-  for (const auto& node : event.nodes) text += (text.empty() ? "" : ", ") + node;
+  auto text = joined(event.nodes, ", ");
   if (event.count > event.nodes.size())
     text += " and " + std::to_string(event.count - event.nodes.size()) + " more";
   return text;
@@ -78,40 +75,33 @@ bool unite(Event& last, const Event& next) {
   return true;
 }
 
-bool take_field(Event& event, std::string_view name, std::string_view value) {
-  const auto number = [&](auto& to) {
-    const auto parsed = parse_number(value, number_max);
-    if (parsed) to = static_cast<std::remove_reference_t<decltype(to)>>(*parsed);
-    return parsed.has_value();
-  };
-  const auto text = [&](std::string& to) {
-    to = value;
-    return true;
-  };
-  if (name == "at") return number(event.at_ms);
-  if (name == "took") return number(event.took_ms);
-  if (name == "bytes") return number(event.bytes);
-  if (name == "keys") return number(event.keys);
-  if (name == "since") return number(event.since_ms);
-  if (name == "count") return number(event.count);
-  if (name == "from") return text(event.from);
-  if (name == "slots") return text(event.slots);
-  if (name == "cause") {
-    text(event.cause);
-    std::ranges::replace(event.cause, '_', ' ');
-    return true;
-  }
-  if (name == "nodes") {
-    for (const auto node : split(value, ',')) event.nodes.emplace_back(node);
-    return event.nodes.size() <= nodes_max;
-  }
-  if (name == "kind") {
-    const auto found = std::ranges::find(names, value);
-    if (found == names.end()) return false;
-    event.kind = static_cast<EventKind>(found - names.begin());
-  }
-  return true;
+namespace event_record {
+using namespace record;
+std::string replaced(std::string text, char from, char to) {
+  std::ranges::replace(text, from, to);
+  return text;
 }
+
+std::optional<EventKind> parse_kind(std::string_view text) {
+  const auto* found = std::ranges::find(names, text);
+  return found == names.end() ? std::nullopt : std::optional(static_cast<EventKind>(found - names.begin()));
+}
+
+constexpr Format sentence{
+    [](const std::string& text) { return replaced(text, ' ', '_'); },
+    [](std::string_view text) { return std::optional(replaced(std::string(text), '_', ' ')); }};
+constexpr std::tuple fields{Field{"at", &Event::at_ms, number(), Rule::always},
+                            Field{"kind", &Event::kind, Format{&name_of, &parse_kind}, Rule::required},
+                            Field{"nodes", &Event::nodes, list_of(any_text())},
+                            Field{"count", &Event::count, number()},
+                            Field{"from", &Event::from, any_text()},
+                            Field{"cause", &Event::cause, sentence},
+                            Field{"slots", &Event::slots, any_text()},
+                            Field{"took", &Event::took_ms, number()},
+                            Field{"bytes", &Event::bytes, number()},
+                            Field{"keys", &Event::keys, number()},
+                            Field{"since", &Event::since_ms, number()}};
+}  // namespace event_record
 
 }  // namespace
 
@@ -151,39 +141,13 @@ std::string event_text(const Event& event) {
   return "";
 }
 
-std::string encode_event(const Event& event) {
-  auto text = "at=" + std::to_string(event.at_ms) + " kind=" + name_of(event.kind);
-  const auto add = [&](const char* name, const std::string& value) {
-    if (!value.empty()) text += std::string(" ") + name + "=" + value;
-  };
-  std::string nodes;
-  for (const auto& node : event.nodes) nodes += (nodes.empty() ? "" : ",") + node;
-  add("nodes", nodes);
-  add("count", event.count == 0 ? "" : std::to_string(event.count));
-  add("from", event.from);
-  auto cause = event.cause;
-  std::ranges::replace(cause, ' ', '_');
-  add("cause", cause);
-  add("slots", event.slots);
-  add("took", event.took_ms == 0 ? "" : std::to_string(event.took_ms));
-  add("bytes", event.bytes == 0 ? "" : std::to_string(event.bytes));
-  add("keys", event.keys == 0 ? "" : std::to_string(event.keys));
-  add("since", event.since_ms <= 0 ? "" : std::to_string(event.since_ms));
-  return text;
-}
+std::string encode_event(const Event& event) { return record::write(event, event_record::fields); }
 
 std::optional<Event> decode_event(std::string_view text) {
   const auto printable = [](char c) { return c >= ' ' && c < '\x7f' && c != '"' && c != '\\'; };
   if (text.size() > text_bytes_max || !std::ranges::all_of(text, printable)) return std::nullopt;
-  Event event;
-  bool kind = false;
-  for (const auto field : split(text, ' ')) {
-    const auto equals = field.find('=');
-    if (equals == std::string_view::npos) return std::nullopt;
-    if (!take_field(event, field.substr(0, equals), field.substr(equals + 1))) return std::nullopt;
-    kind |= field.substr(0, equals) == "kind";
-  }
-  return kind ? std::optional(std::move(event)) : std::nullopt;
+  auto event = record::read<Event>(text, event_record::fields);
+  return event && event->nodes.size() <= nodes_max ? event : std::nullopt;
 }
 
 void EventRing::add(Event event) {

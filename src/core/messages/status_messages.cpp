@@ -4,8 +4,8 @@
 #include <array>
 
 #include "base/overloaded.hpp"
-#include "base/text.hpp"
 #include "core/messages/core_messages.hpp"
+#include "core/registers/record_codec.hpp"
 
 namespace vswim::core::status {
 
@@ -14,64 +14,20 @@ namespace {
 constexpr std::string_view question_kind = "vc1 status? ", events_question_kind = "vc1 events? ",
                            answer_kind = "vc1 status ", events_kind = "vc1 events ";
 constexpr std::uint64_t number_max = 9'000'000'000'000'000'000;
-constexpr std::size_t word_bytes_max = 32;
 constexpr std::array<std::string_view, 3> roles = {"data", "witness", "learner"};  // VoterRole
 
-struct Flag {
-  std::string_view name;
-  bool Facts::*value;
-};
-constexpr std::array flags = {
-    Flag{"serves", &Facts::serves},       Flag{"in-sync", &Facts::in_sync},
-    Flag{"loading", &Facts::loading},     Flag{"syncing", &Facts::syncing},
-    Flag{"stalled", &Facts::stalled},     Flag{"leads", &Facts::leads},
-    Flag{"majority", &Facts::majority},   Flag{"refuses-writes", &Facts::refuses_writes},
-    Flag{"gives-way", &Facts::gives_way}, Flag{"follows", &Facts::follows}};
-constexpr std::array counts = {
-    std::pair("keys", &Facts::keys), std::pair("follow-lag", &Facts::follow_lag_ms),
-    std::pair("needs", &Facts::replicas_needed), std::pair("confirming", &Facts::confirming_replicas),
-    std::pair("fitness", &Facts::fitness)};
-
-template <class Items, class Text>
-std::string joined(const Items& items, char separator, const Text& text) {
-  std::string all;
-  for (const auto& item : items) {
-    if (!all.empty()) all += separator;
-    all += text(item);
-  }
-  return all;
+std::string voter_text(const Voter& voter) {
+  return voter.node.hex() + ":" + std::string(roles[static_cast<std::size_t>(voter.role)]) +
+         (voter.answers ? ":answers" : ":silent");
 }
 
-std::string facts_text(const Facts& facts) {
-  std::string text = "offset=" + std::to_string(facts.offset) + " lease=" + std::to_string(facts.lease_ms);
-  for (const auto& flag : flags) {
-    if (facts.*flag.value) text.append(" ").append(flag.name).append("=1");
-  }
-  const auto add = [&](const char* name, const std::string& value) {
-    if (!value.empty()) text += std::string(" ") + name + "=" + value;
-  };
-  add("refusal", facts.refusal);
-  add("outage", facts.outage);
-  add("voters", joined(facts.voters, ',', [](const Voter& voter) {
-        return voter.node.hex() + ":" + std::string(roles[static_cast<std::size_t>(voter.role)]) +
-               (voter.answers ? ":answers" : ":silent");
-      }));
-  add("moves", joined(facts.moves, ';', [](const Move& move) {
-        return move.to.hex() + ":" + move.state + ":" + std::to_string(move.bytes_left) + ":" + move.slots;
-      }));
-  const auto hex = [](const NodeId& node) { return node.hex(); };
-  add("heirs", joined(facts.heirs, ',', hex));
-  add("lacks-tcp", joined(facts.lacks_tcp, ',', hex));
-  add("lacks-udp", joined(facts.lacks_udp, ',', hex));
-  add("keeps", slots_text(facts.keeps, slot_ranges_max));
-  for (const auto& [name, field] : counts) add(name, facts.*field == 0 ? "" : std::to_string(facts.*field));
-  add("version", facts.version.known() ? version_text(facts.version) : "");
-  add("awaits", joined(facts.awaits, ',', hex));
-  add("seen", joined(facts.seen, ',', [](const Seen& seen) {
-        const auto known = [](const auto& number) { return number ? std::to_string(*number) : "-"; };
-        return seen.node.hex() + ":" + known(seen.silent_ms) + ":" + known(seen.offset);
-      }));
-  return text;
+std::string move_text(const Move& move) {
+  return move.to.hex() + ":" + move.state + ":" + std::to_string(move.bytes_left) + ":" + move.slots;
+}
+
+std::string seen_text(const Seen& seen) {
+  const auto known = [](const auto& number) { return number ? std::to_string(*number) : "-"; };
+  return seen.node.hex() + ":" + known(seen.silent_ms) + ":" + known(seen.offset);
 }
 
 std::optional<Voter> parse_voter(std::string_view text) {
@@ -99,64 +55,50 @@ std::optional<Move> parse_move(std::string_view text) {
   return Move{*to, std::string(parts[3]), std::string(parts[1]), *bytes};
 }
 
-template <class Value, class Parse>
-bool take_list(std::vector<Value>& to, std::string_view text, char separator, const Parse& parse) {
-  for (const auto part : split(text, separator)) {
-    const auto value = parse(part);
-    if (!value) return false;
-    to.push_back(*value);
+std::optional<SlotSet> parse_some_slots(std::string_view text) {
+  SlotSet slots;
+  for (const auto part : split(text, ',')) {  // The last one is "..." if there are more.
+    if (const auto range = parse_range(part)) add_range(slots, *range);
   }
-  return true;
+  return slots;
 }
 
-bool take_field(Facts& facts, std::string_view name, std::string_view value) {
-  const auto number = [&](std::uint64_t& to) {
-    const auto parsed = parse_number(value, number_max);
-    if (parsed) to = *parsed;
-    return parsed.has_value();
-  };
-  for (const auto& flag : flags) {
-    if (name == flag.name) facts.*flag.value = value == "1";
-  }
-  const auto word = [&](std::string& to) {
-    if (plain_name(value, word_bytes_max)) to = value;
-    return true;
-  };
-  if (name == "refusal") return word(facts.refusal);
-  if (name == "outage") return word(facts.outage);
-  if (name == "offset") return number(facts.offset);
-  if (name == "lease") return number(facts.lease_ms);
-  for (const auto& [known, field] : counts) {
-    if (name == known) return number(facts.*field);
-  }
-  if (name == "version") facts.version = parse_version(value).value_or(DataVersion{});
-  if (name == "seen") return take_list(facts.seen, value, ',', parse_seen);
-  if (name == "voters") return take_list(facts.voters, value, ',', parse_voter);
-  const auto ids = [&](std::vector<NodeId>& to) {
-    return take_list(to, value, ',', [](auto text) { return NodeId::parse(text); });
-  };
-  if (name == "awaits") return ids(facts.awaits);
-  if (name == "heirs") return ids(facts.heirs);
-  if (name == "lacks-tcp") return ids(facts.lacks_tcp);
-  if (name == "lacks-udp") return ids(facts.lacks_udp);
-  if (name == "moves") return take_list(facts.moves, value, ';', parse_move);
-  if (name == "keeps") {
-    for (const auto part : split(value, ',')) {  // the last one may be "...": there are more
-      if (const auto range = parse_range(part)) add_range(facts.keeps, *range);
-    }
-  }
-  return true;
-}
-
-std::optional<Facts> parse_facts(std::string_view text) {
-  Facts facts;
-  for (const auto field : split(text, ' ')) {
-    const auto equals = field.find('=');
-    if (equals == std::string_view::npos) return std::nullopt;
-    if (!take_field(facts, field.substr(0, equals), field.substr(equals + 1))) return std::nullopt;
-  }
-  return facts;
-}
+namespace fact_record {
+using namespace record;
+constexpr auto word = plain_text(32);
+constexpr auto nodes = list_of(id<NodeId>);
+constexpr auto voters = list_of(Format{&voter_text, &parse_voter});
+constexpr Format some_slots{[](const SlotSet& slots) { return slots_text(slots, slot_ranges_max); },
+                            &parse_some_slots};
+constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::always},
+                            Field{"lease", &Facts::lease_ms, number(), Rule::always},
+                            Field{"serves", &Facts::serves, flag()},
+                            Field{"in-sync", &Facts::in_sync, flag()},
+                            Field{"loading", &Facts::loading, flag()},
+                            Field{"syncing", &Facts::syncing, flag()},
+                            Field{"stalled", &Facts::stalled, flag()},
+                            Field{"leads", &Facts::leads, flag()},
+                            Field{"majority", &Facts::majority, flag()},
+                            Field{"refuses-writes", &Facts::refuses_writes, flag()},
+                            Field{"gives-way", &Facts::gives_way, flag()},
+                            Field{"follows", &Facts::follows, flag()},
+                            Field{"refusal", &Facts::refusal, word, Rule::lenient},
+                            Field{"outage", &Facts::outage, word, Rule::lenient},
+                            Field{"voters", &Facts::voters, voters},
+                            Field{"moves", &Facts::moves, list_of(Format{&move_text, &parse_move}, ";")},
+                            Field{"heirs", &Facts::heirs, nodes},
+                            Field{"lacks-tcp", &Facts::lacks_tcp, nodes},
+                            Field{"lacks-udp", &Facts::lacks_udp, nodes},
+                            Field{"keeps", &Facts::keeps, some_slots},
+                            Field{"keys", &Facts::keys, number()},
+                            Field{"follow-lag", &Facts::follow_lag_ms, number()},
+                            Field{"needs", &Facts::replicas_needed, number()},
+                            Field{"confirming", &Facts::confirming_replicas, number()},
+                            Field{"fitness", &Facts::fitness, number()},
+                            Field{"version", &Facts::version, version(), Rule::lenient},
+                            Field{"awaits", &Facts::awaits, nodes},
+                            Field{"seen", &Facts::seen, list_of(Format{&seen_text, &parse_seen})}};
+}  // namespace fact_record
 
 std::vector<Event> parse_events(std::string_view text) {
   std::vector<Event> events;
@@ -170,8 +112,7 @@ std::vector<Event> parse_events(std::string_view text) {
 }  // namespace
 
 std::optional<std::vector<Voter>> parse_voters(std::string_view text) {
-  std::vector<Voter> voters;
-  return take_list(voters, text, ',', parse_voter) ? std::optional(std::move(voters)) : std::nullopt;
+  return fact_record::voters.parse(text);
 }
 
 std::string encode_status(const Message& message) {
@@ -182,10 +123,11 @@ std::string encode_status(const Message& message) {
                                [](const Answer& answer) {
                                  const auto number = std::to_string(answer.number);
                                  if (const auto* facts = std::get_if<Facts>(&answer.told))
-                                   return std::string(answer_kind) + number + " " + facts_text(*facts);
+                                   return std::string(answer_kind) + number + " " +
+                                          record::write(*facts, fact_record::fields);
                                  const auto& events = std::get<std::vector<Event>>(answer.told);
                                  return std::string(events_kind) + number + "\n" +
-                                        joined(events, '\n', encode_event);
+                                        joined(events, "\n", encode_event);
                                }},
                     message);
 }
@@ -205,7 +147,7 @@ std::optional<Message> decode_status(std::string_view bytes) {
     if (!number || end == std::string_view::npos) return std::nullopt;
     const auto rest = bytes.substr(end + 1);
     if (kind == events_kind) return Answer{*number, parse_events(rest)};
-    auto facts = parse_facts(rest);
+    auto facts = record::read<Facts>(rest, fact_record::fields);
     return facts ? std::optional<Message>(Answer{*number, std::move(*facts)}) : std::nullopt;
   }
   return std::nullopt;

@@ -4,7 +4,7 @@
 
 #include "base/next_minor.hpp"
 #include "base/overloaded.hpp"
-#include "base/text.hpp"
+#include "core/registers/record_codec.hpp"
 #include "core/registers/slot_table.hpp"
 
 namespace vswim::core {
@@ -18,74 +18,52 @@ constexpr std::uint64_t priority_max = 2'147'483'647;
 constexpr std::size_t history_bytes_max = 64;
 constexpr std::string_view node_prefix = "node:", shard_prefix = "shard:";
 
-struct Mark {  // a field of a node's info that is left out unless it holds
-  const char *name, *value;
-  bool NodeInfo::*field;
-};
-constexpr Mark marks[] = {{"flags", "nofailover", &NodeInfo::no_failover},
-                          {"confirms", "yes", &NodeInfo::confirms},
-                          {"tells", "link", &NodeInfo::tells_link},
-                          {"names", "keys", &NodeInfo::names_keys},
-                          {"takes", "strings", &NodeInfo::takes_strings},
-                          {"hears", "tcp", &NodeInfo::deaf},
-                          {"knows", "wishes", &NodeInfo::takes_wishes},
-                          {"slots", "no", &NodeInfo::slotless},
-                          {"arbiter", "yes", &NodeInfo::arbiter},
-                          {"compares", "versions", &NodeInfo::compares_versions},
-                          {"functions", "yes", &NodeInfo::brings_functions},
-                          {"announced", "no", &NodeInfo::unannounced},
-                          {"saves", "no", &NodeInfo::lacks_room},
-                          {"linked", "no", &NodeInfo::lacks_link},
-                          {"seed", "no", &NodeInfo::is_no_seed},
-                          {"resumed", "yes", &NodeInfo::resumed},
-                          {"loads", "files", &NodeInfo::loads_files}};
+namespace info_record {
+using namespace record;
+constexpr auto port = number(65'535);
+constexpr auto name = plain_text(name_bytes_max);
+constexpr Format brings{[](std::optional<bool> keys) { return keys == true ? "keys" : "nothing"; },
+                        flag("keys").parse};
+constexpr Format health{
+    name.text, [](std::string_view text) { return std::optional(text == "loading" ? text : "online"); }};
 
-std::optional<std::uint16_t> parse_port(std::string_view text) {
-  const auto number = parse_number(text, 65'535);
-  return number ? std::optional(static_cast<std::uint16_t>(*number)) : std::nullopt;
-}
-
-// One field of a node's info; a field this version does not know is skipped, a known one with a bad value
-// refuses all.
-bool take_field(NodeInfo& info, std::string_view name, std::string_view value) {
-  const auto port = [&](std::uint16_t& to) {
-    const auto number = parse_port(value);
-    if (number) to = *number;
-    return number.has_value();
-  };
-  const auto text = [&](std::string& to) {
-    if (!value.empty() && !plain_name(value, name_bytes_max)) return false;
-    to = value;
-    return true;
-  };
-  if (name == "port") return port(info.port);
-  if (name == "tls") return port(info.tls_port);
-  if (name == "bus") return port(info.bus_port);
-  if (name == "ip") return text(info.ip);
-  if (name == "host") return text(info.hostname);
-  if (name == "name") return text(info.human_name);
-  if (name == "zone") return text(info.zone);
-  if (name == "client4") return text(info.client_ipv4);
-  if (name == "client6") return text(info.client_ipv6);
-  if (name == "cport") return port(info.client_port);
-  if (name == "ctls") return port(info.client_tls_port);
-  if (name == "sentinel") return port(info.sentinel_port);
-  if (name == "reign") info.loaded_reign = parse_number(value, epoch_max).value_or(0);
-  if (name == "origin") info.origin = parse_version(value).value_or(DataVersion{});
-  if (name == "brought") info.brought = parse_version(value).value_or(DataVersion{});
-  if (name == "brought-from") info.brought_from = ShardId::parse(value).value_or(ShardId{});
-  if (name == "priority")
-    info.priority = static_cast<std::uint32_t>(parse_number(value, priority_max).value_or(default_priority));
-  if (name == "brings") info.brings_keys = value == "keys";
-  for (const auto& mark : marks) {
-    if (name == mark.name) info.*mark.field = value == mark.value;
-  }
-  if (name == "health") {
-    info.health = value == "loading" ? "loading" : "online";
-    return true;
-  }
-  return true;
-}
+constexpr std::tuple fields{Field{"port", &NodeInfo::port, port, Rule::always},
+                            Field{"tls", &NodeInfo::tls_port, port, Rule::always},
+                            Field{"bus", &NodeInfo::bus_port, port, Rule::always},
+                            Field{"ip", &NodeInfo::ip, name},
+                            Field{"host", &NodeInfo::hostname, name},
+                            Field{"name", &NodeInfo::human_name, name},
+                            Field{"zone", &NodeInfo::zone, name},
+                            Field{"client4", &NodeInfo::client_ipv4, name},
+                            Field{"client6", &NodeInfo::client_ipv6, name},
+                            Field{"cport", &NodeInfo::client_port, port},
+                            Field{"ctls", &NodeInfo::client_tls_port, port},
+                            Field{"sentinel", &NodeInfo::sentinel_port, port},
+                            Field{"reign", &NodeInfo::loaded_reign, number(epoch_max), Rule::lenient},
+                            Field{"origin", &NodeInfo::origin, version(), Rule::lenient},
+                            Field{"brought", &NodeInfo::brought, version(), Rule::lenient},
+                            Field{"brought-from", &NodeInfo::brought_from, id<ShardId>, Rule::lenient},
+                            Field{"priority", &NodeInfo::priority, number(priority_max), Rule::lenient},
+                            Field{"brings", &NodeInfo::brings_keys, brings},
+                            Field{"flags", &NodeInfo::no_failover, flag("nofailover")},
+                            Field{"confirms", &NodeInfo::confirms, flag("yes")},
+                            Field{"tells", &NodeInfo::tells_link, flag("link")},
+                            Field{"names", &NodeInfo::names_keys, flag("keys")},
+                            Field{"takes", &NodeInfo::takes_strings, flag("strings")},
+                            Field{"hears", &NodeInfo::deaf, flag("tcp")},
+                            Field{"knows", &NodeInfo::takes_wishes, flag("wishes")},
+                            Field{"slots", &NodeInfo::slotless, flag("no")},
+                            Field{"arbiter", &NodeInfo::arbiter, flag("yes")},
+                            Field{"compares", &NodeInfo::compares_versions, flag("versions")},
+                            Field{"functions", &NodeInfo::brings_functions, flag("yes")},
+                            Field{"announced", &NodeInfo::unannounced, flag("no")},
+                            Field{"saves", &NodeInfo::lacks_room, flag("no")},
+                            Field{"linked", &NodeInfo::lacks_link, flag("no")},
+                            Field{"seed", &NodeInfo::is_no_seed, flag("no")},
+                            Field{"resumed", &NodeInfo::resumed, flag("yes")},
+                            Field{"loads", &NodeInfo::loads_files, flag("files")},
+                            Field{"health", &NodeInfo::health, health, Rule::always}};
+}  // namespace info_record
 
 // Splits "<prefix><40 hex>:<rest>".
 std::optional<std::pair<std::string_view, std::string_view>> id_and_rest(std::string_view text,
@@ -155,55 +133,16 @@ bool is_core_key(std::string_view text) {
 }
 
 std::string node_info_text(const NodeInfo& info) {
-  const auto checked = [](const std::string& text) {
-    return plain_name(text, name_bytes_max) ? text : std::string();
-  };
-  std::string text = "port=" + std::to_string(info.port) + " tls=" + std::to_string(info.tls_port) +
-                     " bus=" + std::to_string(info.bus_port);
-  const auto add = [&](const char* name, const std::string& value) {
-    if (const auto plain = checked(value); !plain.empty()) text += std::string(" ") + name + "=" + plain;
-  };
-  add("ip", info.ip);
-  add("host", info.hostname);
-  add("name", info.human_name);
-  add("zone", info.zone);
-  add("client4", info.client_ipv4);
-  add("client6", info.client_ipv6);
-  if (info.client_port != 0) text += " cport=" + std::to_string(info.client_port);
-  if (info.client_tls_port != 0) text += " ctls=" + std::to_string(info.client_tls_port);
-  if (info.sentinel_port != 0) add("sentinel", std::to_string(info.sentinel_port));
-  if (info.loaded_reign != 0) add("reign", std::to_string(info.loaded_reign));
-  if (info.origin.known()) add("origin", version_text(info.origin));
-  if (info.brought.known()) add("brought", version_text(info.brought));
-  if (!info.brought_from.is_nil()) add("brought-from", info.brought_from.hex());
-  if (info.priority != default_priority) add("priority", std::to_string(info.priority));
-  if (info.brings_keys) add("brings", *info.brings_keys ? "keys" : "nothing");
-  for (const auto& mark : marks) {
-    if (info.*mark.field) add(mark.name, mark.value);
-  }
-  add("health", info.health);
-  if (next_minor) add("unheard-of", "field");
-  return text;
+  return record::write(info, info_record::fields) + (next_minor ? " unheard-of=field" : "");
 }
 
 std::optional<NodeInfo> parse_node_info(std::string_view text) {
-  if (text.size() > info_bytes_max) return std::nullopt;
-  NodeInfo info;
-  for (const auto field : split(text, ' ')) {
-    const auto equals = field.find('=');
-    if (equals == std::string_view::npos) return std::nullopt;
-    if (!take_field(info, field.substr(0, equals), field.substr(equals + 1))) return std::nullopt;
-  }
-  return info;
+  return text.size() > info_bytes_max ? std::nullopt : record::read<NodeInfo>(text, info_record::fields);
 }
 
 std::string claimed_text(const std::vector<ClaimedRange>& ranges) {
-  std::string text;
-  for (const auto& claimed : ranges) {
-    if (!text.empty()) text += ",";
-    text += std::to_string(claimed.claim) + ":" + range_text(claimed.range);
-  }
-  return text;
+  return joined(ranges, ",",
+                [](const auto& one) { return std::to_string(one.claim) + ":" + range_text(one.range); });
 }
 
 std::optional<std::vector<ClaimedRange>> parse_claimed(SlotRange within, std::string_view text) {

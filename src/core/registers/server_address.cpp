@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "base/joined.hpp"
 #include "base/text.hpp"
 
 namespace vswim::core {
@@ -36,9 +37,7 @@ std::optional<std::vector<ServerAddress>> parse_addresses(std::string_view text)
 }
 
 std::string addresses_text(const std::vector<ServerAddress>& servers) {
-  std::string text;
-  for (const auto& server : servers) text += (text.empty() ? "" : ",") + server.text();
-  return text;
+  return joined(servers, ",", &ServerAddress::text);
 }
 
 }  // namespace vswim::core

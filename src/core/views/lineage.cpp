@@ -1,58 +1,44 @@
 #include "core/views/lineage.hpp"
 
 #include <algorithm>
-#include <limits>
 #include <tuple>
 
-#include "base/text.hpp"
+#include "core/registers/record_codec.hpp"
 
 namespace vswim::core {
 
 namespace {
 
 constexpr std::string_view prefix = "takeover:";
-constexpr std::uint64_t number_max = std::numeric_limits<std::int64_t>::max();
 
-// A name that this version does not know is passed over.
-std::optional<Founding> parse_founding(std::string_view text) {
-  std::map<std::string_view, std::string_view> fields;
-  for (const auto field : split(text, ' ')) {
-    const auto equals = field.find('=');
-    if (equals == std::string_view::npos) return std::nullopt;
-    fields[field.substr(0, equals)] = field.substr(equals + 1);
-  }
-  const auto of = ShardId::parse(fields["of"]);
-  const auto offset = parse_number(fields["offset"], number_max);
-  const auto since = parse_number(fields["since"], number_max);
-  if (!of || !offset || !since) return std::nullopt;
-  return Founding{*of,
-                  *offset,
-                  static_cast<std::int64_t>(*since),
-                  fields["primary"] == "1",
-                  fields["user"] == "1",
-                  parse_version(fields["version"]).value_or(DataVersion{}),
-                  parse_slot_list(fields["slots"]).value_or(SlotSet{}),
-                  fields["enabled"] == "1"};
-}
+namespace founding_record {
+using namespace record;
+constexpr Format slot_list{[](const SlotSet& slots) { return slots_text(slots, slot_count); },
+                           &parse_slot_list};
+constexpr std::tuple fields{Field{"of", &Founding::of, id<ShardId>, Rule::required},
+                            Field{"offset", &Founding::offset, number(INT64_MAX), Rule::required},
+                            Field{"since", &Founding::since_ms, number(INT64_MAX), Rule::required},
+                            Field{"primary", &Founding::was_primary, flag(), Rule::always},
+                            Field{"user", &Founding::by_user, flag(), Rule::always},
+                            Field{"version", &Founding::version, version(), Rule::lenient},
+                            Field{"slots", &Founding::slots, slot_list, Rule::lenient},
+                            Field{"enabled", &Founding::is_enabled, flag()}};
+}  // namespace founding_record
 
 }  // namespace
 
 std::string founding_key(const ShardId& shard) { return std::string(prefix) + shard.hex(); }
 
 std::string founding_text(const Founding& founding) {
-  return "of=" + founding.of.hex() + " offset=" + std::to_string(founding.offset) +
-         " since=" + std::to_string(std::max<std::int64_t>(founding.since_ms, 0)) +
-         " primary=" + (founding.was_primary ? "1" : "0") + " user=" + (founding.by_user ? "1" : "0") +
-         (founding.version.known() ? " version=" + version_text(founding.version) : "") +
-         (founding.slots.any() ? " slots=" + slots_text(founding.slots, slot_count) : "") +
-         (founding.is_enabled ? " enabled=1" : "");
+  return record::write(founding, founding_record::fields);
 }
 
 void Lineage::apply(std::string_view key, const std::optional<std::string>& value) {
   const auto shard = key.starts_with(prefix) ? ShardId::parse(key.substr(prefix.size())) : std::nullopt;
   if (!shard) return;
   foundings_.erase(*shard);
-  if (const auto founding = value ? parse_founding(*value) : std::nullopt) foundings_[*shard] = *founding;
+  if (const auto founding = value ? record::read<Founding>(*value, founding_record::fields) : std::nullopt)
+    foundings_[*shard] = *founding;
 }
 
 const Founding* Lineage::founding(const ShardId& shard) const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/joined.hpp"
 #include "base/text.hpp"
 
 namespace vswim::module {
@@ -28,11 +29,7 @@ bool Secrets::set(std::string_view text, std::string& error) {
   return true;
 }
 
-std::string Secrets::text() const {
-  std::string text;
-  for (const auto& word : words_) text += (text.empty() ? "" : " ") + word;
-  return text;
-}
+std::string Secrets::text() const { return joined(words_, " "); }
 
 bool Secrets::install(std::string_view text, std::vector<seal::KeyId>& installed, std::string& error) {
   auto words = words_;

@@ -65,7 +65,6 @@ class Engine {
   core::EngineReport report(Instant now);
   bool native_replica() const { return replica_; }
   std::uint32_t replicas() const { return replicas_; }  // as last reported
-  void set_native_replica(bool replica) { replica_ = replica; }
   void link_changed() { own_end_.clear(); }
   void set_loading(bool loading) { loading_ = loading; }
   // The data set of this start is complete; the server tells its history only when it goes on.
