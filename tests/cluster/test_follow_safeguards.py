@@ -208,11 +208,13 @@ def test_the_old_primary_keeps_its_data_when_the_new_one_has_crashed():
     wait_until(lambda: follows(old, new) and new.call("DBSIZE") == 200, "both have all keys")
 
 
-def test_a_state_file_from_an_earlier_migration_makes_no_second_primary():
+@pytest.mark.parametrize("was_finished", [True, False])
+def test_a_state_file_from_an_earlier_migration_makes_no_second_primary(was_finished):
     source, follower = source_and_follower()
     equal(command_takeover(follower), "OK", "the takeover")
-    restart_with_module(source)
-    wait_until(lambda: follows(source, follower), "the old primary follows")
+    if was_finished:
+        restart_with_module(source)
+        wait_until(lambda: follows(source, follower), "the old primary follows")
     for server in source, follower:
         end(server)
     start_plain(source)

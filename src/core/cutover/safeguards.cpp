@@ -73,10 +73,12 @@ bool Safeguards::needs_new_term() const {
          local_.engine.told->reign == log_.primaryship()->revision.minor && !local_.only_member();
 }
 
-// The module has not seen the data of this server before, although its state file says that its shard has slots.
+// The module has not seen the data of this server before, although its state file says that its shard has slots. A record of a
+// complete cutover does not rule that out, because it stays for as long as the source has to be fenced.
 bool Safeguards::may_have_run_without_module() const {
+  const auto* record = cutover_record(local_);
   return !settings_.follow.empty() && !following_.was_ended() && copy_.is_as_loaded() && !engine_.loaded_of &&
-         !machine_.has_final_copy() && log_.slots().owns_any() && cutover_record(local_) == nullptr;
+         !machine_.has_final_copy() && log_.slots().owns_any() && (record == nullptr || record->is_complete);
 }
 
 void Safeguards::note_rejected_writes() {
