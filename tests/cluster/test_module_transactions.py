@@ -71,5 +71,18 @@ def test_watched_transactions():
         equal(c.ask("SET", "{u}n", "1"), "OK", "after RESET commands run at once")
 
 
+def test_arguments_of_exec_never_reach_the_server():
+    """Valkey 9.2 would run such a transaction."""
+    with SingleNode() as server:
+        c, monitor = serve_all_slots(server), server.client()
+        watched_multi(c)
+        c("SET", "key", "value")
+        monitor("MONITOR")
+        check_error(c.ask("EXEC", "NX", "key"), "EXECABORT", "the transaction is aborted")
+        shown = monitor.read()
+        check(shown.endswith('"EXEC" "x"'), f"the server gets a form that is invalid in every version: {shown}")
+        equal(c.ask("GET", "key"), None, "nothing ran")
+
+
 if __name__ == "__main__":
     main()

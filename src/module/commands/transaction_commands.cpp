@@ -55,7 +55,7 @@ bool before_multi(Filter& filter, const Call& call) {
 
 bool before_exec(Filter& filter, const Call& call) {
   ClientState& client = call.client;
-  if (!client.in_transaction || call.arguments.count != 1) return true;
+  if (!client.in_transaction) return true;
   const core::RoutingTable& table = filter.table;
   const Instant now = runtime::instant_now();
   const bool has_slot = client.transaction_slot != ClientState::no_slot;
@@ -69,6 +69,7 @@ bool before_exec(Filter& filter, const Call& call) {
   } else if (client.transaction_writes && !filter.situation.native_replica) {
     passes = core::decide_keyless_write(table, now, client.transaction_flushes) == Decision::serve;
   }
+  passes &= call.arguments.count == 1;  // From Valkey 9.2 on, the arguments may name keys of any slot.
   passes &= !client.transaction_flushes || !table.flushes_wait;
   passes &= !filter.confirms(client);                           // asked for since WATCH
   passes &= !client.transaction_writes || !filter.is_paused();  // it would run later, and nobody looks again
@@ -89,9 +90,11 @@ bool before_exec(Filter& filter, const Call& call) {
 void abort_exec(Filter& filter, const Call& call, Instant now) {
   ++filter.counters.aborted;
   filter.fence.late_command(filter.table, now, call.client.id);
-  // Wrong arity: the server aborts the transaction. 9.0.0 and 9.0.1 look at it again only for another name.
+  // Every server aborts the transaction at "EXEC x". The client's arguments have to go, because "EXEC NX x" is valid from Valkey
+  // 9.2 on. 9.0.0 and 9.0.1 look at the command again only if its name is replaced.
   const Api& api = filter.api;
-  api.CommandFilterArgInsert(call.arguments.filter, call.arguments.count, api.make("x"));
+  for (int i = call.arguments.count - 1; i > 0; --i) api.CommandFilterArgDelete(call.arguments.filter, i);
+  api.CommandFilterArgInsert(call.arguments.filter, 1, api.make("x"));
   api.CommandFilterArgReplace(call.arguments.filter, 0, api.make(std::string(call.arguments[0])));
 }
 
