@@ -225,7 +225,7 @@ class Process {
     if (!key || !one.value) return;
     if (std::holds_alternative<core::NodeInfoKey>(*key) && core::parse_node_info(*one.value)) ++told.infos;
     if (const auto* claimed = std::get_if<core::ShardSlotsKey>(&*key)) {
-      const auto ranges = core::parse_claimed(claimed->bucket, *one.value);
+      const auto ranges = core::parse_claimed(core::bucket_range(claimed->bucket), *one.value);
       if (!ranges) return;
       for (const auto& [range, number] : *ranges) {
         for (std::uint32_t slot = range.first; slot <= range.last; ++slot) {
