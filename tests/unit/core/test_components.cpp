@@ -1,4 +1,4 @@
-// Slot migration, formation and placement, each with only the components that its constructor needs.
+// Slot migration, formation, placement and restart, each with only the components that its constructor needs.
 #include <catch2/catch_test_macros.hpp>
 
 #include "core/formation/dealing.hpp"
@@ -124,4 +124,32 @@ TEST_CASE("a primary without a replica consents to one at a time") {
   orphan.pass(seconds(60));  // The first one has not come.
   migration.on_message(NodeId{{3}}, request);
   CHECK(orphan.sent() == consent);
+}
+
+TEST_CASE("a restarted primary gives a replica with a newer file time to notice that a holder is back") {
+  LonePrimary primary;
+  auto& node = primary.node;
+  const NodeId self = node.self(), with_file{{2}}, holder{{3}};
+  const ShardId shard = node.shard();
+  node.set_membership(
+      {self,
+       shard,
+       {{self, shard, {}, {}, {}, {}}, {with_file, shard, {}, {}, {}, {}}, {holder, shard, {}, {}, {}, {}}}});
+  primary.commit(2, {{std::string(in_sync_key), in_sync_text({.nodes = {self, with_file, holder}})}});
+  node.primary_here = false;
+  node.engine.report.loaded = {"history", 1, 37};
+  PeerOffsets offsets{primary.services};
+  Proposer proposer{primary.services};
+  const ConfirmedCopy confirmed{primary.services, offsets};
+  Eligibility eligibility{primary.services, confirmed};
+  Restart restart{primary.services, proposer, confirmed, eligibility};
+
+  restart.step();
+  restart.on_message(with_file, {shard, false, 34'294, 4, true});
+  restart.on_message(holder, {shard, false, 0, 0, false});
+  restart.step();
+  CHECK_FALSE(proposer.is_busy());
+  primary.pass(node.settings.lease_ttl * 3);  // The replica still declines, so it has another reason.
+  restart.step();
+  CHECK(proposer.is_busy());
 }
