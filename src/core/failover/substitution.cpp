@@ -98,7 +98,7 @@ void Substitution::step() {
       return uses_.founder.found(false);
     }
   }
-  if (!s_.poll) s_.poll.emplace();
+  if (!s_.poll) s_.poll = Poll{};
   ++s_.poll->rounds;
   send_round();
 }

@@ -15,6 +15,8 @@ struct Format {
   Text text;
   Parse parse;  // It returns an empty optional if the text is not valid.
 };
+template <class Text, class Parse>
+Format(Text, Parse) -> Format<Text, Parse>;  // Clang 14 needs these guides.
 
 constexpr auto number(std::uint64_t largest = 9'000'000'000'000'000'000) {
   return Format{[](auto value) { return std::to_string(std::max(value, decltype(value){})); },
@@ -30,7 +32,7 @@ constexpr auto plain_text(std::size_t longest) {
       [=](std::string_view text) { return plain_name(text, longest) ? std::optional(text) : std::nullopt; }};
 }
 template <class Id>
-constexpr Format id{&Id::hex, &Id::parse};
+constexpr auto id = Format{&Id::hex, &Id::parse};
 constexpr auto any_text() {
   return Format{std::identity{}, [](std::string_view text) { return std::optional<std::string>(text); }};
 }
@@ -77,6 +79,9 @@ struct Field {
     return parsed || rule == Rule::lenient;
   }
 };
+
+template <class Record, class Value, class ValueFormat>
+Field(std::string_view, Value Record::*, ValueFormat, Rule = {}) -> Field<Record, Value, ValueFormat>;
 
 template <class Record>
 std::string write(const Record& record, const auto& fields) {
