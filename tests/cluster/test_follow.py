@@ -47,8 +47,6 @@ def syncs(server):
 
 
 def restart_with_module(server):
-    # After a full sync, a server refuses to shut down until it has written its append-only file again.
-    wait_until(lambda: server.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "its file is complete")
     server.terminate()
     server.wait_exit()
     server.native = False

@@ -132,6 +132,7 @@ def test_a_follower_keeps_its_keys_when_the_source_is_upgraded_to_a_redis_that_i
 def test_a_forced_takeover_chooses_the_append_only_file_of_the_old_primary():
     old, follower = plain_servers(2, {"appendonly": "yes", "save": '""'})
     fill(old, "old")
+    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "it can shut down")
     migrate(follower)
     wait_ready([follower])
     wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "its file is complete")
