@@ -32,11 +32,6 @@ bool has_everything(const LocalNode& local) {
           *local.saved == SavedPrimaryship{local.shard(), local.log.primaryship()->revision});
 }
 
-bool has_just_returned(const LocalNode& local, const NodeId& node) {
-  const auto since = local.linked_since.find(node);
-  return since != local.linked_since.end() && local.clock.now < since->second + local.settings.lease_ttl * 3;
-}
-
 }  // namespace
 
 void Restart::on_elected() {
@@ -132,12 +127,6 @@ RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& pe
     const bool is_overdue = promise != asking.promised.end() &&
                             now_ >= promise->second + promise_timeout + settings_.lease_ttl * 4;
     if (is_overdue && view.keys > 0 && !keepers.contains(peer)) view.answers.back().stands = false;
-    // A replica with a copy that may be newer declines while it waits for a holder, and needs time to notice its return.
-    auto& answer = view.answers.back();
-    answer.stands |=
-        answer.has_copy && answer.keys > 0 && std::ranges::any_of(keepers, [&](const NodeId& holder) {
-          return holder != peer && has_just_returned(local_, holder);
-        });
   }
   if (peers.empty() && now_ < asking.since + membership_delay) view.unanswered = 1;
   return view;
@@ -208,6 +197,9 @@ void Restart::step_asking(Asking& asking) {
   const auto peers = whom_to_ask();
   ask(peers);
   const auto view = view_of(asking, peers);
+  if (view.keeper_silent) {  // The replicas wait for that holder too.
+    for (auto& [node, promised_at] : asking.promised) promised_at = now_;
+  }
   const auto verdict = judge_restart(view);
   if (verdict == RestartVerdict::resume)
     return resume(asking, s_.responses.empty() ? "no replica answers" : "no replica stands");

@@ -38,7 +38,7 @@ struct RestartNotice {  // the logged primary came back and asks its replicas be
 };
 struct RestartAnswer {
   ShardId shard;
-  bool stands = false;
+  bool stands = false;  // now, or once a holder of confirmed writes has returned
   std::uint64_t offset = 0;
   std::uint64_t keys = 0;
   bool has_copy = false;  // It has a copy that the primary is not known to supersede.

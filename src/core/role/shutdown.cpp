@@ -22,6 +22,11 @@ bool Shutdown::has_candidates() const {
   });
 }
 
+// A replica that has restarted may ask for a sync before this node hears that it is alive.
+bool Shutdown::may_have_returning_replica() const {
+  return engine_.syncing_replicas > 0 && local_.reachable_peers().size() + 1 < local_.shard_members().size();
+}
+
 // Returns null unless that replica may be named. One with cluster-replica-no-failover may be on request, after the others.
 const OffsetAnswer* Shutdown::offset_of_candidate(const NodeId& node) const {
   constexpr Duration turn_of_others = milliseconds(750);
@@ -85,7 +90,7 @@ bool Shutdown::begins_to_empty() {
 }
 
 void Shutdown::hand_over() {
-  const bool hands_over = local_.primary_here && has_candidates();
+  const bool hands_over = local_.primary_here && (has_candidates() || may_have_returning_replica());
   attempt_->began = attempt_->offsets_since = now_;
   attempt_->reports_before = local_.engine.reports;
   out_.want_report();

@@ -37,6 +37,7 @@ class Shutdown : Component {
   };
   void enter(ShutdownPhase phase, Instant deadline);
   bool has_candidates() const;
+  bool may_have_returning_replica() const;
   const OffsetAnswer* offset_of_candidate(const NodeId& node) const;
   std::optional<NodeId> successor() const;
   bool has_only_syncing_replicas() const;

@@ -1,9 +1,10 @@
-// Slot migration, formation, placement and restart, each with only the components that its constructor needs.
+// Slot migration, formation, placement and shutdown, each with only the components that its constructor needs.
 #include <catch2/catch_test_macros.hpp>
 
 #include "core/formation/dealing.hpp"
 #include "core/migration/exports.hpp"
 #include "core/placement/replica_migration.hpp"
+#include "core/role/shutdown.hpp"
 #include "one_node.hpp"
 
 using namespace vswim;
@@ -126,30 +127,22 @@ TEST_CASE("a primary without a replica consents to one at a time") {
   CHECK(orphan.sent() == consent);
 }
 
-TEST_CASE("a restarted primary gives a replica with a newer file time to notice that a holder is back") {
-  LonePrimary primary;
-  auto& node = primary.node;
-  const NodeId self = node.self(), with_file{{2}}, holder{{3}};
-  const ShardId shard = node.shard();
-  node.set_membership(
-      {self,
-       shard,
-       {{self, shard, {}, {}, {}, {}}, {with_file, shard, {}, {}, {}, {}}, {holder, shard, {}, {}, {}, {}}}});
-  primary.commit(2, {{std::string(in_sync_key), in_sync_text({.nodes = {self, with_file, holder}})}});
-  node.primary_here = false;
-  node.engine.report.loaded = {"history", 1, 37};
-  PeerOffsets offsets{primary.services};
-  Proposer proposer{primary.services};
-  const ConfirmedCopy confirmed{primary.services, offsets};
-  Eligibility eligibility{primary.services, confirmed};
-  Restart restart{primary.services, proposer, confirmed, eligibility};
+TEST_CASE("a primary that is stopped waits for a replica that syncs before it is known to be alive") {
+  for (const std::uint32_t syncing : {0, 1}) {
+    MovablePrimary primary;
+    auto& node = primary.node;
+    const ShardId shard = node.shard();
+    node.set_membership(
+        {node.self(),
+         shard,
+         {{node.self(), shard, {}, {}, {}, {}}, {NodeId{{2}}, shard, {}, contract::Health::fail, {}, {}}}});
+    node.engine.report.replicas = node.engine.report.syncing_replicas = syncing;
+    MigrationRecords records{primary.services};
+    Exports exports{primary.services, primary.jobs, primary.lingering, records};
+    Rebalance rebalance{primary.services, primary.changes, exports};
+    Shutdown shutdown{primary.services, node.shutdown, primary.changes, primary.jobs, rebalance};
 
-  restart.step();
-  restart.on_message(with_file, {shard, false, 34'294, 4, true});
-  restart.on_message(holder, {shard, false, 0, 0, false});
-  restart.step();
-  CHECK_FALSE(proposer.is_busy());
-  primary.pass(node.settings.lease_ttl * 3);  // The replica still declines, so it has another reason.
-  restart.step();
-  CHECK(proposer.is_busy());
+    shutdown.begin(false);
+    CHECK(node.shutdown == (syncing == 0 ? ShutdownPhase::releasing : ShutdownPhase::choosing));
+  }
 }
