@@ -15,6 +15,8 @@ SUPPORTED = [pytest.param("redis-6.2", marks=FROM_CONDA), "redis-7.0", pytest.pa
 def test_a_primary_with_replicas_becomes_a_set(redis):
     primary, *replicas = servers = plain_servers(3, version=redis)
     primary.call("SET", "before", "the migration")
+    for replica in replicas:  # Redis streams writes only after a replica's first acknowledgement, and an empty one syncs anew.
+        wait_until(lambda r=replica: r.call("EXISTS", "before"), f"{replica} has the key")
     switch(primary, "is replaced with Valkey", 1, "--set")
     full = syncs(primary)[0]
     for replica in replicas:
