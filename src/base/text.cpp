@@ -58,6 +58,16 @@ std::optional<std::int64_t> parse_integer(std::string_view text) {
   return number;
 }
 
+std::optional<std::string_view> find_field(std::string_view fields, std::string_view name) {
+  while (!fields.empty()) {
+    const auto field = fields.substr(0, fields.find(' '));
+    if (field.starts_with(name) && field.substr(name.size()).starts_with('='))
+      return field.substr(name.size() + 1);
+    fields.remove_prefix(std::min(field.size() + 1, fields.size()));
+  }
+  return std::nullopt;
+}
+
 bool plain_name(std::string_view text, std::size_t bytes_max) {
   constexpr std::string_view refused = " ,\"'[]{}<>=\\";
   return text.size() <= bytes_max && std::all_of(text.begin(), text.end(), [&](char c) {

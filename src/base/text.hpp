@@ -22,11 +22,18 @@ std::vector<std::string_view> split(std::string_view text, char separator);  // 
 std::vector<std::string_view> split_words(std::string_view text,
                                           std::string_view separators = " \t,");  // Words may not.
 
+// Returns the value of the first field with that name in "name=value name=value ...".
+std::optional<std::string_view> find_field(std::string_view fields, std::string_view name);
+inline std::string_view field_of(std::string_view fields, std::string_view name) {
+  return find_field(fields, name).value_or("");
+}
+
 // What may stand in a line of CLUSTER NODES: printable, no space, comma, quote or bracket.
 bool plain_name(std::string_view text, std::size_t bytes_max);
 
+constexpr std::uint64_t largest_counter = 9'000'000'000'000'000'000;  // It fits a signed integer.
 // Accepts decimal digits only, without a sign, spaces or leading zeros, up to `max`.
-std::optional<std::uint64_t> parse_number(std::string_view text, std::uint64_t max);
+std::optional<std::uint64_t> parse_number(std::string_view text, std::uint64_t max = largest_counter);
 // Accepts exactly the 64-bit integers that a server accepts.
 std::optional<std::int64_t> parse_integer(std::string_view text);
 

@@ -1,5 +1,6 @@
 #include "core/cutover/follow_command.hpp"
 
+#include "base/joined.hpp"
 #include "base/text.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/source_records.hpp"
@@ -18,8 +19,7 @@ std::vector<NodeId> live_members(const LocalNode& local) {
 }
 
 Reply reply_of(const Coordinator::Outcome& outcome) {
-  std::string warnings;
-  for (const auto& warning : outcome.warnings) warnings += (warnings.empty() ? "" : ". And ") + warning;
+  const auto warnings = joined(outcome.warnings, ". And ");
   if (!outcome.error.empty())
     return Reply::error(outcome.error + (warnings.empty() ? "" : ". And " + warnings));
   return warnings.empty() ? Reply::ok() : Reply{Reply::Simple{"OK, but " + warnings}};

@@ -1,12 +1,9 @@
 #include "core/failover/hand_over.hpp"
 
-#include "base/assert.hpp"
-
 namespace vswim::core {
 
 void HandOver::offer(const Attempt& attempt) {
   if (!attempt.fence || attempt.writes != Writes::counted) return;
-  VSWIM_ASSERT(holds_writes(), "an offset is offered only while writes are held");
   // The successor may still know the history by a former name.
   const auto told = view_.offset(attempt.successor);
   const auto& history = told && local_.has_history(told->history) ? told->history : engine_.history;

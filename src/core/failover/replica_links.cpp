@@ -1,7 +1,6 @@
 #include "core/failover/replica_links.hpp"
 
 #include "base/text.hpp"
-#include "core/commands/views.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {

@@ -1,6 +1,7 @@
 #include "core/formation/dealing.hpp"
 
 #include "base/assert.hpp"
+#include "core/formation/places.hpp"
 #include "core/placement/picture.hpp"
 
 namespace vswim::core {

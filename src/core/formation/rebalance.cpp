@@ -1,6 +1,7 @@
 #include "core/formation/rebalance.hpp"
 
 #include "core/data/destruction.hpp"
+#include "core/formation/places.hpp"
 #include "core/placement/picture.hpp"
 
 namespace vswim::core {

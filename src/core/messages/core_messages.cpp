@@ -63,10 +63,9 @@ std::string encode(const CoreMessage& message) {
 }
 
 std::optional<CoreMessage> decode(std::string_view bytes) {
-  constexpr std::uint64_t largest_number = 9'000'000'000'000'000'000;
   CoreMessage message;
   if (bytes.size() > core_message_bytes_max ||
-      !LineReader(bytes, largest_number).read("vc1", message, layout))
+      !LineReader(bytes, largest_counter).read("vc1", message, layout))
     return std::nullopt;
   return message;
 }

@@ -13,7 +13,6 @@ namespace {
 
 constexpr std::string_view question_kind = "vc1 status? ", events_question_kind = "vc1 events? ",
                            answer_kind = "vc1 status ", events_kind = "vc1 events ";
-constexpr std::uint64_t number_max = 9'000'000'000'000'000'000;
 constexpr std::array<std::string_view, 3> roles = {"data", "witness", "learner"};  // VoterRole
 
 std::string voter_text(const Voter& voter) {
@@ -42,14 +41,14 @@ std::optional<Seen> parse_seen(std::string_view text) {
   const auto parts = split(text, ':');
   const auto node = parts.size() >= 3 ? NodeId::parse(parts[0]) : std::nullopt;
   if (!node) return std::nullopt;
-  return Seen{*node, parse_number(parts[1], number_max), parse_number(parts[2], number_max)};
+  return Seen{*node, parse_number(parts[1]), parse_number(parts[2])};
 }
 
 std::optional<Move> parse_move(std::string_view text) {
   const auto parts = split(text, ':');
   if (parts.size() != 4 || !plain_name(parts[1], 32)) return std::nullopt;
   const auto to = ShardId::parse(parts[0]);
-  const auto bytes = parse_number(parts[2], number_max);
+  const auto bytes = parse_number(parts[2]);
   const bool slots = parts[3].find_first_not_of("0123456789-,.") == std::string_view::npos;
   if (!to || !bytes || !slots) return std::nullopt;
   return Move{*to, std::string(parts[3]), std::string(parts[1]), *bytes};
@@ -136,14 +135,14 @@ std::optional<Message> decode_status(std::string_view bytes) {
   if (bytes.size() > core_message_bytes_max) return std::nullopt;
   for (const auto kind : {question_kind, events_question_kind}) {
     if (!bytes.starts_with(kind)) continue;
-    const auto number = parse_number(bytes.substr(kind.size()), number_max);
+    const auto number = parse_number(bytes.substr(kind.size()));
     return number ? std::optional<Message>(Question{*number, kind == events_question_kind}) : std::nullopt;
   }
   for (const auto kind : {answer_kind, events_kind}) {
     if (!bytes.starts_with(kind)) continue;
     bytes.remove_prefix(kind.size());
     const auto end = bytes.find(kind == answer_kind ? ' ' : '\n');
-    const auto number = parse_number(bytes.substr(0, end), number_max);
+    const auto number = parse_number(bytes.substr(0, end));
     if (!number || end == std::string_view::npos) return std::nullopt;
     const auto rest = bytes.substr(end + 1);
     if (kind == events_kind) return Answer{*number, parse_events(rest)};

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/failover/primary_changes.hpp"
+#include "core/placement/replica_places.hpp"
 
 namespace vswim::core {
 

@@ -8,16 +8,10 @@
 #include <string>
 #include <vector>
 
-#include "base/ids.hpp"
+#include "core/views/placed_server.hpp"
 
 namespace vswim::core {
 
-struct PlacedServer {
-  NodeId id;
-  ShardId shard;
-  std::string host{}, zone{};  // empty: not known
-  bool has_data = true;        // of its shard; false: readers would find nothing yet
-};
 struct PlacedShard {
   ShardId shard;
   std::vector<PlacedServer> members;  // that are not FAIL

@@ -4,8 +4,8 @@
 // See docs/one-data-set.md.
 #pragma once
 
-#include "core/formation/places.hpp"
 #include "core/services/component.hpp"
+#include "core/views/placed_server.hpp"
 
 namespace vswim::core {
 

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/joined.hpp"
+
 namespace vswim::core {
 
 inline std::string quoted(std::string_view text) {
@@ -41,9 +43,7 @@ class JsonObject {
 
 template <class Items, class Text>
 std::string array_of(const Items& items, const Text& text) {
-  std::string all;
-  for (const auto& item : items) all += (all.empty() ? "" : ",") + text(item);
-  return "[" + all + "]";
+  return "[" + joined(items, ",", text) + "]";
 }
 
 }  // namespace vswim::core

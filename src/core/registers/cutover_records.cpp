@@ -53,14 +53,6 @@ SourceRecord parse_source_record(std::string_view text) {
           addresses("unfenced")};
 }
 
-std::string_view field_of(std::string_view fields, std::string_view name) {
-  for (const auto field : split(fields, ' ')) {
-    if (field.size() > name.size() && field.starts_with(name) && field[name.size()] == '=')
-      return field.substr(name.size() + 1);
-  }
-  return {};
-}
-
 std::string followed_fields(const FollowedShard& followed) {
   return " primary=" + followed.primary.text() + " slots=" + slots_text(followed.slots, slot_count);
 }

@@ -51,7 +51,6 @@ std::string record_text(const SourceRecord& record);
 SourceRecord parse_source_record(std::string_view text);
 
 // For these records and for messages. Unknown fields are ignored, so later releases may add some.
-std::string_view field_of(std::string_view fields, std::string_view name);
 std::string followed_fields(const FollowedShard& followed);
 std::optional<FollowedShard> parse_followed_fields(std::string_view fields);
 

@@ -7,7 +7,6 @@
 namespace vswim::core {
 
 namespace {
-constexpr std::uint64_t number_max = 9'000'000'000'000'000'000;
 constexpr std::string_view dealt_suffix = ":formation";
 
 std::optional<FormationWord> parse_dealt(std::string_view text) {
@@ -41,7 +40,7 @@ std::optional<FormationWord> parse_formation(std::string_view text) {
   if (fields.size() == 2 && fields[0] == "dealt") return parse_dealt(fields[1]);
   if (fields.size() != 3 || fields[0] != "granted") return std::nullopt;
   const auto dealer = ShardId::parse(fields[1]);
-  const auto number = parse_number(fields[2], number_max);
+  const auto number = parse_number(fields[2]);
   return dealer && number ? std::optional<FormationWord>(Granted{*dealer, *number}) : std::nullopt;
 }
 

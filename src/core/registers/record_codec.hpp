@@ -18,7 +18,7 @@ struct Format {
 template <class Text, class Parse>
 Format(Text, Parse) -> Format<Text, Parse>;  // Clang 14 needs these guides.
 
-constexpr auto number(std::uint64_t largest = 9'000'000'000'000'000'000) {
+constexpr auto number(std::uint64_t largest = largest_counter) {
   return Format{[](auto value) { return std::to_string(std::max(value, decltype(value){})); },
                 [=](std::string_view text) { return parse_number(text, largest); }};
 }
@@ -70,11 +70,10 @@ struct Field {
     if (const std::string value = std::invoke(format.text, record.*member); !value.empty())
       line.append(line.empty() ? "" : " ").append(name).append("=").append(value);
   }
-  bool read(const std::vector<std::string_view>& words, Record& record) const {
-    const auto found = std::ranges::find_if(
-        words, [&](auto word) { return word.starts_with(name) && word[name.size()] == '='; });
-    if (found == words.end()) return rule != Rule::required;
-    auto parsed = format.parse(found->substr(name.size() + 1));
+  bool read(std::string_view line, Record& record) const {
+    const auto found = find_field(line, name);
+    if (!found) return rule != Rule::required;
+    auto parsed = format.parse(*found);
     if (parsed) record.*member = static_cast<Value>(std::move(*parsed));
     return parsed || rule == Rule::lenient;
   }
@@ -96,7 +95,7 @@ std::optional<Record> read(std::string_view line, const auto& fields) {
   const auto words = split(line, ' ');
   if (std::ranges::any_of(words, [](auto word) { return word.find('=') == word.npos; })) return std::nullopt;
   Record record{};
-  const auto read_all = [&](const auto&... field) { return (field.read(words, record) && ...); };
+  const auto read_all = [&](const auto&... field) { return (field.read(line, record) && ...); };
   return std::apply(read_all, fields) ? std::optional(std::move(record)) : std::nullopt;
 }
 

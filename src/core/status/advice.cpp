@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/joined.hpp"
 #include "core/status/places.hpp"
 #include "core/status/unowned.hpp"
 
@@ -298,9 +299,9 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
 }
 
 std::string open_ports(const Finding& finding) {
-  std::string ports;
-  for (const auto* node : finding.nodes)
-    ports += (ports.empty() ? "" : ", ") + std::to_string(node->bus_port) + " at " + node->machine;
+  const auto ports = joined(finding.nodes, ", ", [](auto* node) {
+    return std::to_string(node->bus_port) + " at " + node->machine;
+  });
   return std::string("open this ") + (finding.cause == Cause::no_tcp ? "TCP" : "UDP") +
          " port to all other servers: " + ports;
 }
@@ -427,8 +428,7 @@ std::string what(const Cluster& cluster, const Finding& finding) {
   if (finding.level == Level::down)
     return shard_name(cluster, shard) + " is down: " + why_down(cluster, finding);
   if (finding.cause == Cause::all_together) {
-    std::string shards;
-    for (const auto* one : finding.shards) shards += (shards.empty() ? "" : ", ") + shard_name(cluster, *one);
+    const auto shards = joined(finding.shards, ", ", [&](auto* one) { return shard_name(cluster, *one); });
     return "all on " + finding.place + " must not fail at once, or this is down: " + shards;
   }
   if (finding.cause == Cause::silent)

@@ -1,6 +1,7 @@
 #include "core/status/gather.hpp"
 
 #include "base/text.hpp"
+#include "core/formation/places.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/status/verdict.hpp"
 
