@@ -9,6 +9,8 @@ import re
 import subprocess
 import sys
 
+from check_dependencies import ORDER
+
 # What a layer links, and so what it may include: these, what they include, and itself.
 LINKS = {
     "base": [],
@@ -107,6 +109,13 @@ def matches(pattern, text):
     return ((line_of(text, m.start()), m[0].strip()) for m in re.finditer(pattern, text))
 
 
+def includes_higher_folder(path, target):
+    """Within Core or the module. The headers that are in no folder declare the layer's interface, which all may include."""
+    (_, layer, folder, *_), (other_layer, other_folder, *_) = path.split("/"), target.split("/")
+    order = ORDER.get(layer, ())
+    return layer == other_layer and folder in order and other_folder in order[order.index(folder) + 1:]
+
+
 def check_includes(path, code):
     layer = path.split("/")[1] if path.startswith("src/") and path.count("/") > 1 else None
     for m in re.finditer(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"]+)[>"]', code, re.M):
@@ -125,6 +134,8 @@ def check_includes(path, code):
         if first in LINKS and "/" in target:
             if first not in closure(layer):
                 yield line, "include direction", f"{layer} must not know {first}: {target}"
+            elif includes_higher_folder(path, target):
+                yield line, "include direction", f"{target} is in a higher folder (see check_dependencies.py)"
         elif first == "valkey_swim":
             if "contract" not in closure(layer):
                 yield line, "include direction", f"{layer} must not know the contract: {target}"

@@ -35,6 +35,8 @@ FAILS = [
     ("include direction", "src/swim/a.cpp", '#include "probe.hpp"\n'),
     ("include direction", "src/swim/a.cpp", '#include "../gossip/delta.hpp"\n'),
     ("include direction", "src/swim/a.cpp", "#include <gossip/delta.hpp>\n"),
+    ("include direction", "src/core/views/a.cpp", '#include "core/status/advice.hpp"\n'),
+    ("include direction", "src/module/keyspace/a.hpp", '#include "module/filter/filter.hpp"\n'),
     ("include direction", "src/helpers/a.cpp", "#include <vector>\n"),
     ("include direction", "include/valkey_swim/a.h", '#include "base/ids.hpp"\n'),
     ("external library", "src/provider/a.cpp", "#include <asio.hpp>\n"),
