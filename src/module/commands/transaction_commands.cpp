@@ -44,6 +44,8 @@ bool before_multi(Filter& filter, const Call& call) {
   if (client.in_transaction) return true;  // the server refuses to nest
   if (client.watching) {
     client.in_transaction = true;
+    client.transaction_asking = call.asking;
+    filter.watches.on_multi(client);
   } else if (call.caching && filter.foresee(call) == Access::Verdict::allowed &&
              filter.tracking.begins_transaction(call.arguments.filter, client)) {
     client.begin_own_transaction(call.asking);
@@ -53,37 +55,43 @@ bool before_multi(Filter& filter, const Call& call) {
   return true;
 }
 
+static Decision decide_exec(Filter& filter, const Call& call, Instant now) {
+  const ClientState& client = call.client;
+  if (filter.confirms(client) || (client.transaction_flushes && filter.table.flushes_wait))
+    return Decision::tryagain;
+  Decision decision = Decision::serve;
+  if (client.transaction_slot != ClientState::no_slot) {
+    decision = filter.watches.decide_queued(call, now);
+  } else if (client.transaction_writes && !filter.situation.native_replica) {
+    decision = core::decide_keyless_write(filter.table, now, client.transaction_flushes);
+  }
+  // After a pause, the server would run it without another look at the lease.
+  return decision == Decision::serve && client.transaction_writes && filter.is_paused() ? Decision::hold
+                                                                                        : decision;
+}
+
 bool before_exec(Filter& filter, const Call& call) {
   ClientState& client = call.client;
   if (!client.in_transaction) return true;
-  const core::RoutingTable& table = filter.table;
   const Instant now = runtime::instant_now();
-  const bool has_slot = client.transaction_slot != ClientState::no_slot;
-  bool passes = true;
-  if (has_slot) {
-    const auto query = filter.router.query_of(call, static_cast<core::Slot>(client.transaction_slot),
-                                              client.transaction_writes);
-    // Whether its keys are still here was asked when they were queued: of a slot that is being moved nobody
-    // knows.
-    passes = !core::keys_matter(table, query.slot) && core::decide(table, query, now) == Decision::serve;
-  } else if (client.transaction_writes && !filter.situation.native_replica) {
-    passes = core::decide_keyless_write(table, now, client.transaction_flushes) == Decision::serve;
+  // From Valkey 9.2 on, arguments may name keys of any slot.
+  const bool is_plain = call.arguments.count == 1;
+  const Decision decision = decide_exec(filter, call, now);
+  if (is_plain && decision == Decision::serve) {
+    filter.inner.outermost(client.id, client.transaction_asking, client.readonly);
+    filter.inner.let_through(now);
+    if (client.transaction_slot != ClientState::no_slot || client.transaction_writes)
+      filter.fence.served(filter.table);
+  } else if (is_plain && !filter.inner.user_script_runs() &&
+             filter.watches.ends_with_nil(call, decision, now)) {
+    filter.fence.late_command(filter.table, now, client.id);
+  } else {
+    abort_exec(filter, call, now);
   }
-  passes &= call.arguments.count == 1;  // From Valkey 9.2 on, the arguments may name keys of any slot.
-  passes &= !client.transaction_flushes || !table.flushes_wait;
-  passes &= !filter.confirms(client);                           // asked for since WATCH
-  passes &= !client.transaction_writes || !filter.is_paused();  // it would run later, and nobody looks again
-  const bool needed_ownership = has_slot || client.transaction_writes;
   filter.inner.transaction_begins(client.transaction_slot, client.transaction_several_slots);
   client.end_transaction();
   client.watching = false;
   filter.access.users_changed();  // ACL and AUTH may be among what was queued
-  if (passes) {
-    filter.inner.let_through(now);
-    if (needed_ownership) filter.fence.served(table);
-    return true;
-  }
-  abort_exec(filter, call, now);
   return true;
 }
 

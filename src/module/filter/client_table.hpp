@@ -62,6 +62,7 @@ struct ClientState {
   bool transaction_writes = false;
   bool transaction_flushes = false;        // something in it may empty all slots
   bool transaction_several_slots = false;  // a script in it may touch several
+  bool transaction_asking = false;         // ASKING before MULTI holds for all of it.
   bool watching = false;
   // A transaction of this module's own (transactions.hpp).
   bool own_transaction = false;
@@ -84,7 +85,7 @@ struct ClientState {
   void end_transaction() {
     in_transaction = false;
     transaction_slot = no_slot;
-    transaction_writes = transaction_flushes = transaction_several_slots = false;
+    transaction_writes = transaction_flushes = transaction_several_slots = transaction_asking = false;
   }
 };
 

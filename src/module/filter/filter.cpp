@@ -86,7 +86,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   if (is_treated(call)) return;
   const Command* part = command->container ? router.subcommand(*command, arguments) : command;
   if (!part) return;  // the server will say that there is no such subcommand
-  const Call whole{arguments, *part, *client, call.asking};
+  const Call whole{arguments, *part, *client, call.asking || client->transaction_asking};
   part->has_keys() ? on_keys(whole) : on_keyless(whole);
 }
 
@@ -231,10 +231,14 @@ void Filter::on_keys(const Call& call) {
   if (keys.slot == ClientState::no_slot) return on_keyless(call);
   if (client.in_transaction && command.no_multi) return;  // the server refuses it
   const Instant now = time_for(command);
+  if (client.in_transaction && !inner.user_script_runs() &&
+      watches.drops(call, static_cast<core::Slot>(keys.slot), now))
+    return;
   Verdict verdict = router.judge_keys(call, keys, now);
+  const bool is_changing_hands = verdict.decision == Decision::hold;
   // Only the server can do it, and EXEC, or the slot's leaving, is judged anew.
   const bool binds = command.special == Special::watch || (command.pubsub && command.noscript);
-  if (binds && verdict.decision == Decision::hold) verdict = {};
+  if (binds && is_changing_hands) verdict = {};
   const bool held = verdict.decision == Decision::hold;
   if (held && command.blocking && on_blocking(call, keys.slot, held)) return;
   // That a key has moved is not told while a replica may still have it: after a failover it would be read here again.
@@ -262,11 +266,19 @@ void Filter::on_keys(const Call& call) {
       client.transaction_several_slots |= router.traits_of(command, call.arguments).several_slots;
     return;  // nothing runs before EXEC
   }
-  if (command.special == Special::watch) client.watching |= foresee(call) != Access::Verdict::refused;
+  if (command.special == Special::watch)
+    on_watch(call, static_cast<core::Slot>(keys.slot), is_changing_hands);
   inner.let_through(now);
   fence.served(table);
   if (command.script) inner.script_begins(command, call.arguments, keys.slot);
   if (command.blocking) on_blocking(call, keys.slot, held);
+}
+
+void Filter::on_watch(const Call& call, core::Slot slot, bool is_held) {
+  if (foresee(call) == Access::Verdict::refused) return;
+  call.client.watching = true;
+  // A replica serves the WATCH of a READONLY client each time, so starting again would never lead that client to the primary.
+  situation.native_replica && !is_held ? watches.forget(call.client.id) : watches.on_watch(call, slot);
 }
 
 void Filter::on_keyless(const Call& call) {

@@ -23,6 +23,7 @@
 #include "module/filter/router.hpp"
 #include "module/filter/shard_subscribers.hpp"
 #include "module/filter/step_down.hpp"
+#include "module/filter/watches.hpp"
 
 namespace vswim::module {
 
@@ -113,6 +114,7 @@ class Filter {
     if (ClientState* state = clients_.find(client)) drop_order_word(*state);
     subscribers.forget(client);
     tracking.forget(client);
+    watches.forget(client);
   }
 
   // Its parts, which the commands that are treated specially use as well (special_commands.hpp).
@@ -130,6 +132,7 @@ class Filter {
   OptInTracking tracking;
   ShardSubscribers subscribers;
   StepDown step_down{api, ctx, table, fence};
+  Watches watches{api, ctx, table, router};
   Counters counters;
   std::set<std::uint64_t> put_off;  // clients whose command CLIENT PAUSE may still hold in the server
   bool somebody_may_wait = false;   // false: no client has a waiting_slot
@@ -155,6 +158,7 @@ class Filter {
   bool passes_at_once(const Call& call);
   bool is_treated(const Call& call);  // true: nothing is left to do
   void on_keys(const Call& call);
+  void on_watch(const Call& call, core::Slot slot, bool is_held);
   void on_keyless(const Call& call);
   void stop(const Call& call, const Verdict& verdict);  // it waits, or it is an error
   bool awaits_replicas(const Call& call, std::int32_t slot);

@@ -1,5 +1,6 @@
 #include "module/filter/router.hpp"
 
+#include <span>
 #include <string>
 #include <utility>
 
@@ -53,19 +54,25 @@ Router::KeySlots Router::slots_of(const Command& command, const Arguments& argum
   return found;
 }
 
-void Router::count_keys(KeysHereCounter& counter, const Command& command, const Arguments& arguments) {
-  if (command.pubsub || command.names_no_key || !command.has_keys()) return;
+std::vector<String*> Router::keys_of(const Command& command, const Arguments& arguments) {
   std::vector<String*> names;
+  if (command.pubsub || command.names_no_key || !command.has_keys()) return names;
   const auto add = [&](int i) { names.push_back(arguments.at(i)); };
   if (!visit_keys(command, arguments, add)) {
     names.clear();
     visit_keys_by_server(arguments, add);
   }
-  for (String* name : names) {
-    const std::string_view text = api_.text(name);
-    counter.add(name, arrives_(text));
-    if (table_.waiting_keys.contains(text)) counter.waits();
-  }
+  return names;
+}
+
+void Router::count_key(KeysHereCounter& counter, String* name) {
+  const std::string_view text = api_.text(name);
+  counter.add(name, arrives_(text));
+  if (table_.waiting_keys.contains(text)) counter.waits();
+}
+
+void Router::count_keys(KeysHereCounter& counter, const Command& command, const Arguments& arguments) {
+  for (String* name : keys_of(command, arguments)) count_key(counter, name);
 }
 
 // A list or a sorted set that exists is not empty.
@@ -133,6 +140,15 @@ Decision Router::decide(const core::RouteQuery& query, const Command& command, c
     return Decision::tryagain;
   KeysHereCounter counter(api_, ctx_, command.special == Special::migrate);
   count_keys(counter, command, arguments);
+  return decide_by_keys(query, counter.found(), now);
+}
+
+Decision Router::decide(const core::RouteQuery& query, const std::vector<std::string>& keys, Instant now) {
+  if (!core::keys_matter(table_, query.slot)) return core::decide(table_, query, now);
+  Strings names(api_);
+  for (const auto& key : keys) names.add(key);
+  KeysHereCounter counter(api_, ctx_, false);
+  for (String* name : std::span(names.data(), names.size())) count_key(counter, name);
   return decide_by_keys(query, counter.found(), now);
 }
 

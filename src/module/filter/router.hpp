@@ -96,6 +96,8 @@ class Router {
   // `look`: false while the keys cannot be looked up, which holds what depends on them.
   core::Decision decide(const core::RouteQuery& query, const Command& command, const Arguments& arguments,
                         Instant now, bool look = true);
+  core::Decision decide(const core::RouteQuery& query, const std::vector<std::string>& keys, Instant now);
+  std::vector<String*> keys_of(const Command& command, const Arguments& arguments);
   bool finds_a_key(const Command& command, const Arguments& arguments);
   void note_silent(const Command& command, const Arguments& arguments, core::Slot slot);
 
@@ -113,6 +115,7 @@ class Router {
   core::RouteQuery query_on(const Call& call, core::Slot slot);
   template <class Visit>
   void visit_keys_by_server(const Arguments& arguments, Visit visit);
+  void count_key(KeysHereCounter& counter, String* name);
   void count_keys(KeysHereCounter& counter, const Command& command, const Arguments& arguments);
   core::Decision decide_by_keys(core::RouteQuery query, const core::KeysHere& keys, Instant now);
   // Its other key is in another database, where the server does not look while the slot is open.

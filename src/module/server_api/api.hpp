@@ -161,6 +161,7 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(int, AvoidReplicaTraffic, ())                                                                            \
   X(void, ResetDataset, (int, int))                                                                          \
   X(int, GetSelectedDb, (Ctx*))                                                                              \
+  X(int, SignalModifiedKey, (Ctx*, String*))                                                                 \
   X(int, SelectDb, (Ctx*, int))                                                                              \
   X(unsigned long long, DbSize, (Ctx*))                                                                      \
   X(unsigned long long, GetClientId, (Ctx*))                                                                 \

@@ -21,7 +21,8 @@ struct ListedClient {
   bool replica = false;
   bool primary = false;  // the link to the server we replicate from
   bool subscribed = false;
-  bool keeps_memory = false;  // CLIENT NO-EVICT
+  bool keeps_memory = false;      // CLIENT NO-EVICT
+  bool watch_has_failed = false;  // Its next EXEC runs nothing.
   int protocol = 0, database = 0;
   int shard_channels = 0;  // it is subscribed to
 

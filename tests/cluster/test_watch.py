@@ -1,0 +1,176 @@
+#!/usr/bin/python3
+"""A loop around WATCH goes on through planned failovers and slot migrations: its EXEC runs or replies nil."""
+import concurrent.futures
+import sys
+import threading
+
+import pytest
+
+from expect import ROOT
+from harness import HOST, Client, Cluster, check, equal, main, wait_until
+from resp import slot_of
+from rounds import option
+from test_moving_keys import open_slot
+
+sys.path.insert(0, str(ROOT / "build/python-redis"))
+
+import redis  # noqa: E402
+
+pytestmark = [pytest.mark.module_only("a native cluster redirects instead of replying nil"), pytest.mark.also_on("8")]
+
+KEY, NEIGHBOUR, FOREIGN = "{b}watched", "{b}other", "{a}foreign"
+SLOT = slot_of(KEY)
+FAILOVERS = option("failovers", 6)
+
+
+@pytest.fixture
+def cluster():
+    """The first server has the slot of KEY, the second has that of FOREIGN, and the third replicates the first."""
+    first, second, replica = servers = Cluster(3).start()
+    servers.create_small([first, second], [(replica, first)])
+    first.call("MSET", KEY, 0, NEIGHBOUR, 0)
+    servers.wait_replicated()
+    return servers
+
+
+def connect(server, *commands):
+    client = Client(HOST, server.port, 30)
+    for command in commands:
+        client.call(*command.split())
+    return client
+
+
+def before_exec(server, *more):
+    return connect(server, f"WATCH {KEY}", "MULTI", f"SET {KEY} changed", *more)
+
+
+def fail_over(old, new):
+    new.call("CLUSTER", "FAILOVER")
+    wait_until(lambda: new.role() == "master" and old.role() == "slave", f"{new} has replaced {old}")
+
+
+def move_key(key, source, target):
+    source.call("MIGRATE", target.host, target.port, key, 0, 5000)
+
+
+def check_refused(client):
+    check(str(client.ask("EXEC")).startswith("EXECABORT"), "EXEC is refused")
+
+
+@pytest.mark.smoke
+def test_exec_replies_nil_after_a_failover(cluster):
+    old, _, new = cluster
+    early, late = connect(old, f"WATCH {KEY}"), before_exec(old)
+    fail_over(old, new)
+    equal(late.ask("EXEC"), None, "EXEC of a write that was queued before the failover")
+    replies = early.pipeline([["MULTI"], ["SET", KEY, "changed"], ["INCR", NEIGHBOUR], ["EXEC"]])
+    equal(replies, ["OK", "QUEUED", "QUEUED", None], "a transaction that begins after the failover")
+    for client in early, late:
+        check(str(client.ask("WATCH", KEY)).startswith("MOVED"), "the next WATCH is redirected")
+    equal(new.call("MGET", KEY, NEIGHBOUR), ["0", "0"], "values")
+
+
+def test_exec_replies_nil_after_its_slot_has_moved(cluster):
+    source, target, _ = cluster
+    early, late = connect(source, f"WATCH {KEY}", "MULTI"), before_exec(source)
+    source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", target.id())
+    wait_until(lambda: str(source.ask("GET", KEY)).startswith("MOVED"), "the slot has moved")
+    equal([early.ask("SET", KEY, "changed"), early.ask("EXEC"), late.ask("EXEC")], ["QUEUED", None, None], "replies")
+    equal(target.call("GET", KEY), "0", "the value")
+
+
+def test_exec_replies_nil_while_writes_are_paused(cluster):
+    client = before_exec(cluster[0])
+    cluster[0].call("CLIENT", "PAUSE", 60_000, "WRITE")
+    equal(client.ask("EXEC"), None, "EXEC")
+    cluster[0].call("CLIENT", "UNPAUSE")
+    equal(cluster[0].call("GET", KEY), "0", "the value")
+
+
+def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster):
+    source, target, _ = cluster
+    queued_before = before_exec(source)
+    open_slot(SLOT, source, target)
+    equal(queued_before.ask("EXEC"), None, "EXEC of what was queued before the slot began to move")
+    equal(before_exec(source, f"INCR {NEIGHBOUR}").ask("EXEC"), ["OK", 1], "EXEC while both keys are at the source")
+
+    split = before_exec(source, f"INCR {NEIGHBOUR}")
+    move_key(NEIGHBOUR, source, target)
+    check_refused(split)
+    left_behind = connect(source, f"WATCH {KEY}", "MULTI")
+    move_key(KEY, source, target)
+    equal([left_behind.ask("SET", KEY, "lost"), left_behind.ask("EXEC")], ["QUEUED", None], "replies after the key has moved")
+    equal(source.call("CLUSTER", "COUNTKEYSINSLOT", SLOT), 0, "keys at the source")
+
+    asking = connect(target, "ASKING", f"WATCH {KEY}", "ASKING", "MULTI", f"GET {KEY}", f"INCR {NEIGHBOUR}")
+    equal(asking.ask("EXEC"), ["changed", 2], "EXEC at the target")
+    check(str(asking.ask("GET", KEY)).startswith("MOVED"), "ASKING ends with the transaction")
+
+
+def test_what_cannot_succeed_later_stays_an_error(cluster):
+    primary, target, replica = cluster
+    for client, key in (connect(primary), FOREIGN), (connect(replica, "READONLY"), KEY):
+        client.pipeline([["WATCH", KEY], ["MULTI"]])
+        check("MOVED" in str(client.ask("SET", key, 1)), f"SET {key} is redirected")
+        check_refused(client)
+    open_slot(SLOT, primary, target)
+    no_touch = connect(primary, "CLIENT NO-TOUCH on", f"WATCH {KEY}", "MULTI", f"SET {KEY} changed")
+    check_refused(no_touch)
+    check_refused(before_exec(primary, *[f"DEL {KEY}" + f" {KEY}" * 999] * 30))  # more keys than the module remembers
+    equal(primary.call("GET", KEY), "0", "the value")
+
+
+def test_nothing_runs_if_the_server_ignores_the_failure_of_a_watch(cluster):
+    """That happens for a key that had expired before WATCH, and has not been deleted yet."""
+    primary = cluster[0]
+    primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    primary.call("PEXPIRE", KEY, 1)
+    primary.call("DEBUG", "SLEEP", 0.01)
+    client = connect(primary, f"WATCH {KEY}", "MULTI", f"INCR {NEIGHBOUR}")
+    primary.call("CLIENT", "PAUSE", 60_000, "WRITE")
+    client.send(["EXEC"])
+    check(client.answers_within(30), "EXEC does not wait for the end of the pause")
+    primary.call("CLIENT", "UNPAUSE")
+    equal(primary.call("GET", NEIGHBOUR), "0", "the value")
+
+
+def count_up(port, key, stop, counts):
+    def increment(transaction):
+        value = int(transaction.get(key))
+        transaction.multi()
+        transaction.set(key, value + 1)
+
+    client = redis.RedisCluster(HOST, port)
+    while not stop.is_set():
+        client.transaction(increment, key)
+        counts[key] += 1
+
+
+def test_a_loop_in_redis_py_counts_through_failovers_and_a_migration(cluster):
+    old, other, new = cluster
+    stop, counts = threading.Event(), {KEY: 0, NEIGHBOUR: 0}
+
+    def wait_for_progress():
+        before = dict(counts)
+        wait_until(lambda: any(loop.done() for loop in loops) or all(counts[key] > before[key] + 5 for key in counts), "progress")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        loops = [pool.submit(count_up, other.port, key, stop, counts) for key in counts]
+        try:
+            for _ in range(FAILOVERS):
+                wait_for_progress()
+                fail_over(old, new)
+                old, new = new, old
+                wait_until(lambda: new.replication()["master_link_status"] == "up", "the new replica has a link")
+            old.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", other.id())
+            wait_until(lambda: cluster.shard_of(SLOT)[0] is other, "the slot has moved")
+            wait_for_progress()
+        finally:
+            stop.set()
+    for loop in loops:
+        loop.result()
+    equal({key: int(other.call("GET", key)) for key in counts}, counts, "counters")
+
+
+if __name__ == "__main__":
+    main()
