@@ -55,6 +55,9 @@ std::string way_to_assign(const Cluster& cluster) {
              "servers are forgotten, begin anew: " +
              add_slots(founder(cluster), cluster.unowned());
     }
+    if (cluster.shards.size() == 1 && !contact(cluster).arbiter)
+      return cluster.set_waits + ". To begin at once with only what this server has: " +
+             add_slots(founder(cluster), cluster.unowned());
     return cluster.set_waits +
            ". To begin at once with the data of one server, say CLUSTER ADDSLOTSRANGE 0 16383 to it";
   }

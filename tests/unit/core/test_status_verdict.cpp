@@ -273,6 +273,19 @@ TEST_CASE("what is down comes first, with the reason") {
   }
 }
 
+TEST_CASE("a server that is alone in a new set is given the command with which it begins") {
+  auto cluster = healthy();
+  cluster.policy.has_one_shard = true;
+  cluster.set_waits = "the set forms when a second server is there";
+  cluster.shards.resize(1);
+  cluster.shards[0].nodes.resize(1);
+  cluster.shards[0].slots.reset();
+  const auto verdict = judge(cluster);
+  REQUIRE_FALSE(verdict.findings.empty());
+  CHECK(remedy(cluster, verdict.findings[0])
+            .ends_with(": valkey-cli -h 10.0.0.1 -p 6379 CLUSTER ADDSLOTSRANGE 0 16383"));
+}
+
 TEST_CASE("servers that wait for a cluster are told how they get one, and get no slots by chance") {
   auto cluster = healthy();
   for (auto& shard : cluster.shards) shard.slots.reset();
