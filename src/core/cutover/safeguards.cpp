@@ -89,6 +89,7 @@ void Safeguards::note_rejected_writes() {
 }
 
 void Safeguards::step() {
+  s_.has_held_lease |= local_.leased();
   note_rejected_writes();
   // A cutover that begins now must not connect this server to a source that it has not examined.
   if (following_.is_follower() && local_.leased() && cutover_record(local_) == nullptr && !engine_.link_up &&
@@ -135,6 +136,9 @@ std::string Safeguards::why_source_is_refused() const {
 
 // The server would reconnect by itself and accept any full sync, so it is detached until the source has been examined again.
 bool Safeguards::may_connect_to_source() {
+  // After a restart the log is replayed, and passes through times at which this shard had not taken over yet. Only a node that
+  // has all settled entries gets a lease.
+  if (!s_.has_held_lease && !local_.leased()) return false;
   if (engine_.link_up) {
     s_.linked_at = now_;
     s_.accepts_source = false;

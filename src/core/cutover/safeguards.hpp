@@ -41,6 +41,7 @@ class Safeguards : Component {
   const ShardCutover& machine_;
   struct State {
     Instant linked_at = Instant::long_ago();  // when the link to the source was last seen up
+    bool has_held_lease = false;
     bool accepts_source = false;
     bool is_detached = false;      // until the source has been examined
     bool has_copied_anew = false;  // since the server last rejected a write

@@ -1,6 +1,7 @@
-// Slot migration, formation, placement and shutdown, each with only the components that its constructor needs.
+// Slot migration, formation, placement, shutdown and following, each with only the components that its constructor needs.
 #include <catch2/catch_test_macros.hpp>
 
+#include "core/cutover/safeguards.hpp"
 #include "core/formation/dealing.hpp"
 #include "core/migration/exports.hpp"
 #include "core/placement/replica_migration.hpp"
@@ -145,4 +146,24 @@ TEST_CASE("a primary that is stopped waits for a replica that syncs before it is
     shutdown.begin(false);
     CHECK(node.shutdown == (syncing == 0 ? ShutdownPhase::releasing : ShutdownPhase::choosing));
   }
+}
+
+TEST_CASE("a server that is still replaying its log does not connect to a source") {
+  MovablePrimary restarted;
+  restarted.node.primary_here = false;
+  restarted.node.lease.until = Instant{};
+  const cutover::ShardCutover machine;
+  cutover::SourceClient client{restarted.services};
+  cutover::Following following{restarted.services, client, restarted.changes.restart, machine};
+  cutover::Safeguards safeguards{restarted.services, restarted.changes.restart, following, machine};
+  const auto may_connect = [&] {
+    safeguards.step();
+    return safeguards.may_connect_to_source();
+  };
+
+  CHECK_FALSE(may_connect());
+  restarted.node.lease.until = restarted.node.clock.now + seconds(1);
+  CHECK(may_connect());
+  restarted.pass(seconds(2));
+  CHECK(may_connect());  // A follower goes on when its shard has lost its majority.
 }
