@@ -66,6 +66,7 @@ vswim_catch(property property property sim)
 
 add_dependencies(label_scenarios simulate)
 vswim_pytest(scenarios scenarios tests/simulator/test_scenarios.py::test_scenario)
+set_tests_properties(scenarios PROPERTIES COST 1000) # Under a sanitizer it takes longest, so it starts first.
 vswim_pytest(seeds.fixed seeds tests/simulator/test_seeds.py -k fixed)
 vswim_pytest(seeds.fresh fresh tests/simulator/test_seeds.py -k fresh)
 if(VSWIM_MUTATIONS)
