@@ -1,5 +1,7 @@
 #include "core/node/source_records.hpp"
 
+#include "base/text.hpp"
+
 namespace vswim::core::cutover {
 
 namespace {
