@@ -26,6 +26,20 @@ def test_replicas_that_announce_host_names_become_ready():
     taken_over(3, {"replica-announce-ip": "localhost"})
 
 
+def test_followers_that_hear_of_their_primary_by_different_names_join_each_other():
+    """The first follower is told a host name by the replica that swim.follow lists first. The second one finds the address."""
+    primary, informant, first = servers = plain_servers(3)
+    for server in servers:
+        server.config["swim.follow"] = list_of([informant, primary, first])
+    informant.call("REPLICAOF", "localhost", primary.port)
+    wait_until(lambda: follows(informant, primary), "the replica has a link again")
+    migrate(first)
+    migrate(informant)
+    wait_until(lambda: follows(first, informant) or follows(informant, first), "one follower replicates the other")
+    wait_ready([first, informant])
+    equal(command_takeover(first), "OK", "TAKEOVER")
+
+
 def test_a_third_follower_joins_the_first_two():
     """Its priority would make it the preferred one."""
     _, *replicas = plain_servers(4)

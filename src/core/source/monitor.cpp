@@ -169,17 +169,34 @@ void Monitor::on_cluster(const ServerAddress& server, const ServerResponse& resp
 
 // A standalone primary is treated as the only shard of a cluster.
 void Monitor::on_standalone(const ServerAddress& server, std::string_view info) {
+  const auto run_id = info_value(info, "run_id");
+  if (!round_->sought_run_id.empty() && run_id != round_->sought_run_id) return;
   if (info_value(info, "role") != "master") {
     const auto primary = parse_address(std::string(info_value(info, "master_host")) + ":" +
                                        std::string(info_value(info, "master_port")));
     if (primary && round_->tried_primaries.insert(*primary).second) round_->candidates.push_front(*primary);
     return;
   }
+  if (begins_to_seek_listed_name(server, run_id)) return;
   auto& shard = round_->topology.emplace().shards.emplace_back();
   shard.primary = server;
   shard.id = "0000000000000000000000000000000000000001";
   shard.slots.set();
   last_informant_ = server;
+}
+
+// A replica may know its primary by another name than swim.follow does. All followers have to use the same name, because they
+// compare addresses to find out whether they have copies of the same data.
+bool Monitor::begins_to_seek_listed_name(const ServerAddress& server, std::string_view run_id) {
+  const auto& listed = round_->settings.servers;
+  const bool is_known =
+      std::ranges::count(listed, server) > 0 || (topology_ && topology_->with_primary(server) != nullptr);
+  if (is_known || run_id.empty() || !round_->sought_run_id.empty()) return false;
+  round_->sought_run_id = run_id;
+  round_->candidates.assign(listed.begin(), listed.end());
+  std::erase_if(round_->candidates, [&](const ServerAddress& other) { return other.port != server.port; });
+  round_->candidates.push_back(server);
+  return true;
 }
 
 void Monitor::on_primary(const ServerAddress& server, const ServerResponse& response) {

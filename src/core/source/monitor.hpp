@@ -58,6 +58,7 @@ class Monitor {
     Stage stage = Stage::cluster;
     std::deque<ServerAddress> candidates{};     // for describing the cluster
     std::set<ServerAddress> tried_primaries{};  // that replicas and standbys have named
+    std::string sought_run_id{};  // of a standalone primary whose name in the settings is being looked for
     std::set<ServerAddress> unknown_replicas{}, empty_peers{};
     std::map<std::uint64_t, ServerAddress> in_flight{};
     std::optional<Topology> topology{};
@@ -67,6 +68,7 @@ class Monitor {
   void finish_round(Instant now);
   void on_cluster(const ServerAddress& server, const ServerResponse& response);
   void on_standalone(const ServerAddress& server, std::string_view info);
+  bool begins_to_seek_listed_name(const ServerAddress& server, std::string_view run_id);
   void on_primary(const ServerAddress& server, const ServerResponse& response);
   void on_replica(const ServerAddress& server, const ServerResponse& response);
   bool note_if_peer(const ServerAddress& server, const ServerResponse& response);
