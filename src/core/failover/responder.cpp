@@ -50,15 +50,15 @@ void Responder::on_message(const NodeId& from, const RestartNotice& received) {
   const Age age = age_beside_primary(own, notice.version);
   const bool has_more = age == Age::newer || (is_empty && version.known());
   const auto holders = confirmed_.holders();
-  const bool defers = (confirmed_.awaits_holder() || (confirmed_.is_left_out() && !has_more)) &&
-                      holders.size() > holders.count(from);
-  const bool is_eligible = !local_.is_stopping() && !is_still_empty(local_) &&
-                           eligibility_.why_not_replace_restarted(counts).empty();
+  const bool awaits_holder = (confirmed_.awaits_holder() || (confirmed_.is_left_out() && !has_more)) &&
+                             holders.size() > holders.count(from);
+  const bool defers = awaits_holder || local_.is_stopping();
+  const bool is_eligible = !is_still_empty(local_) && eligibility_.why_not_replace_restarted(counts).empty();
   // A copy without keys has no reason to replace an empty primary, unless an older copy with keys would do so otherwise.
   const bool competes =
       is_empty && version.known() && now_ < s_.asked_by_rival_at + Eligibility::challenge_time;
   const bool would_stand = is_eligible && (stands_after_restart(own, notice) || competes);
-  // A newer copy stands as soon as the holder has returned, and the primary may hear of that return first.
+  // A newer copy stands once the holder or this server has returned. Until then the primary must not resume.
   const bool promises = would_stand && (!defers || (has_more && VSWIM_RULE(in_sync_promise)));
   const bool is_superseded = age == Age::older || age == Age::equal;  // The primary may replace such a copy.
   out_.send(from, RestartAnswer{notice.shard, promises, own.offset, own.keys, counts && !is_superseded});

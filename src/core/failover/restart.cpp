@@ -233,7 +233,9 @@ void Restart::on_message(const NodeId& from, const RestartAnswer& response) {
 std::vector<NodeId> Restart::awaited_holders() const {
   std::vector<NodeId> nodes;
   for (const auto& node : holds<Asking>(s_.phase) ? confirmed_.holders() : std::set<NodeId>{}) {
-    if (!s_.responses.contains(node)) nodes.push_back(node);
+    const auto response = s_.responses.find(node);
+    if (response == s_.responses.end() || (response->second.stands && !view_.is_alive(node)))
+      nodes.push_back(node);
   }
   return nodes;
 }
