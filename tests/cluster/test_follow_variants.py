@@ -40,6 +40,17 @@ def test_followers_that_hear_of_their_primary_by_different_names_join_each_other
     equal(command_takeover(first), "OK", "TAKEOVER")
 
 
+def test_the_migration_goes_on_if_a_native_replica_returns_after_the_takeover():
+    primary, follower, native = plain_servers(3)
+    native.kill()
+    migrate(follower)
+    wait_ready([follower])
+    equal(command_takeover(follower), "OK", "TAKEOVER")
+    native.start()
+    native.call("REPLICAOF", *primary.address)
+    switch(follower, "Next: restart", 1)
+
+
 def test_a_third_follower_joins_the_first_two():
     """Its priority would make it the preferred one."""
     _, *replicas = plain_servers(4)

@@ -72,6 +72,8 @@ def endangered_copies(deployment: Deployment) -> Iterator[str]:
     """The next restart could destroy what these servers have."""
     followers = deployment.of_kind(Kind.FOLLOWER)
     yield from sorted({text for server in followers for text in server.follow_report["missing"] if "SWIM.FOLLOW RESYNC" in text})
+    if deployment.serving():  # The takeover has closed the old primaries, so their replicas cannot connect again.
+        return
     for server in deployment.of_kind(Kind.NATIVE_REPLICA):
         primary = f"{server.replication['master_host']}:{server.replication['master_port']}"
         if server.replication["master_link_status"] != "up" and primary not in [follower.address for follower in followers]:
