@@ -79,13 +79,12 @@ bool Election::another_has_confirmed(Instant since) const {
     if (node == s_.deposed) return false;  // It has said that it has restarted.
     const auto* said = uses_.offsets.answer(node, since);
     if (said == nullptr) return true;
+    if (supersedes(uses_.eligibility.version(), said->version)) return false;
     // Listed replicas that have all just got in sync must not wait for each other.
     if (said->synced) return !(copy_.is_current() && engine_.offset >= said->offset && is_listed(local_));
     const bool has_nothing =
         local_.says(node, &NodeInfo::compares_versions) && !said->may_stand && said->offset == 0;
-    const bool has_less =
-        said->version.known() ? supersedes(uses_.eligibility.version(), said->version) : has_nothing;
-    return !is_listed(local_) && !has_less;
+    return !is_listed(local_) && (said->version.known() || !has_nothing);
   });
 }
 

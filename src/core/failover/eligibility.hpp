@@ -29,6 +29,8 @@ class Eligibility : Component {
     return s_.challenge && s_.challenge->primary == primary;
   }
   bool is_challenging() const { return s_.challenge && now_ < s_.challenge->until; }
+  // The primary has restarted with a file that is newer than this node's copy.
+  void concede() { s_.concedes_until = now_ + challenge_time; }
   static constexpr Duration challenge_time = seconds(3);
   void reset() { s_ = {}; }
 
@@ -41,8 +43,11 @@ class Eligibility : Component {
   bool has_copy_soon() const {
     return has_copy() || has_usable_file();
   }  // when the primary has had time to return
-  // It is unknown for a node that has all confirmed writes in memory, because no other copy may outrank that one.
-  DataVersion version() const { return confirmed_.is_in_memory() ? DataVersion{} : copy_.version(); }
+  // It is unknown for a node that has all confirmed writes in memory, because no other copy may outrank that one. A node that
+  // has conceded will not stand, so the others have to learn whether they may go ahead without it.
+  DataVersion version() const {
+    return confirmed_.is_in_memory() && now_ >= s_.concedes_until ? DataVersion{} : copy_.version();
+  }
   bool is_synced() const { return copy_.is_current() || confirmed_.is_in_memory(); }
 
  private:
@@ -62,6 +67,7 @@ class Eligibility : Component {
   struct State {
     Instant lost_since = Instant::never();
     std::optional<Challenge> challenge;
+    Instant concedes_until = Instant::long_ago();
   } s_;
 };
 

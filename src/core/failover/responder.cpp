@@ -62,6 +62,7 @@ void Responder::on_message(const NodeId& from, const RestartNotice& received) {
   const bool promises = would_stand && (!defers || (has_more && VSWIM_RULE(in_sync_promise)));
   const bool is_superseded = age == Age::older || age == Age::equal;  // The primary may replace such a copy.
   out_.send(from, RestartAnswer{notice.shard, promises, own.offset, own.keys, counts && !is_superseded});
+  if (age == Age::older && VSWIM_RULE(in_sync_concedes)) eligibility_.concede();
   if (would_stand && !defers) eligibility_.challenge(from, is_empty);
 }
 
