@@ -81,7 +81,6 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
                [this](std::uint64_t client, std::string_view what, std::string_view value) {
                  if (engine_.followers.says(client, what, value)) confirmations_.answered();
                },
-               [this](std::uint64_t client) { transactions_.forget(client); },
                [this](std::string_view key) { return held_.arrives(key); },
                [this] { return graceful_.state() == GracefulEnd::State::handing_over; },
                [this] { announce_script(); },

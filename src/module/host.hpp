@@ -77,7 +77,6 @@ class Host {
   void command_ran(const CommandResult& result) { usage_.on_result(result, engine_.replicas()); }
   void client_connected(std::uint64_t client) { access_.connected(clients_.connect(client)); }
   void client_gone(std::uint64_t client) {
-    transactions_.forget(client);
     filter_.forget(client);
     usage_.forget(client);
     engine_.followers.gone(client);

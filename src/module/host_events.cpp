@@ -51,6 +51,7 @@ void Host::apply_to_commands() {
   situation_.allow_reads_when_down = server.yes("cluster-allow-reads-when-down");
   situation_.allow_pubsubshard_when_down = server.yes("cluster-allow-pubsubshard-when-down");
   situation_.confirms = settings_.own.min_sync_replicas > 0;
+  situation_.server_transactions = settings_.own.server_transactions && can_discard_transactions(api_);
   situation_.script_silence = settings_.script_silence();
   situation_.debug = server.text("enable-debug-command");
   situation_.modules = server.text("enable-module-command");

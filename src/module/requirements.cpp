@@ -158,7 +158,7 @@ class SelfTest {
     look("INFO", Reply(api_, api_.Call(ctx_, "INFO", "c", "replication")), in_info,
          {"role", "master_replid", "master_repl_offset", "connected_slaves"});
     look("CLIENT LIST", Reply(api_, api_.Call(ctx_, "CLIENT", "c", "INFO")), in_list,
-         {"id", "fd", "flags", "resp", "obl", "oll", "tot-net-out"});
+         {"id", "fd", "flags", "resp", "multi", "obl", "oll", "tot-net-out"});
     const Reply port(api_, api_.Call(ctx_, "CONFIG", "cc", "GET", "port"));
     if (port.failed() || api_.CallReplyLength(port.get()) != 2) add(list, "CONFIG GET's pairs");
     return list;

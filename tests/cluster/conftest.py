@@ -80,6 +80,17 @@ def pytest_runtest_makereport():
         report.sections.append(("Server logs", server_logs()))
 
 
+@pytest.fixture(params=["server", "module"])
+def runner(request):
+    """Who runs transactions, as INFO swim shows it."""
+    return request.param
+
+
+@pytest.fixture
+def runner_config(runner):
+    return {"swim.server-transactions": "yes" if runner == "server" else "no"}
+
+
 @pytest.fixture(autouse=True)
 def servers_end_with_the_test():
     yield

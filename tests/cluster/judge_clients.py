@@ -68,7 +68,10 @@ class Worker:
                 return UNKNOWN, repr(problem), sent, now(), address
             replied, copies = now(), replies.pop() if behind else 1
             in_transaction = replies[-1] if isinstance(replies[-1], list) else []
-            error = next((r for r in [*replies, *in_transaction] if isinstance(r, RespError)), None)
+            watches = commands[0][0] == "WATCH"  # The transaction may run even if WATCH was refused.
+            error = next((r for r in [*replies[watches:], *in_transaction] if isinstance(r, RespError)), None)
+            if error is None and watches and replies[-1] is None:
+                return REFUSED, "the watch has failed", sent, replied, address
             if error is None:
                 if not asking:
                     self.owner[slot] = address

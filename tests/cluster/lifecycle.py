@@ -55,7 +55,10 @@ class Jobs(Subject):
             self.do(worker, "remove", jobs, ["SREM", self.key, *jobs])
         elif not self.draining:
             self.added += 1
-            self.do(worker, "add", self.added, ["SADD", self.key, self.added])
+            add = ["SADD", self.key, self.added]
+            transaction = [["MULTI"], add, ["EXEC"]]
+            commands = worker.rng.choice([[add], transaction, [["WATCH", self.key], *transaction]])
+            self.do(worker, "add", self.added, *commands)
 
     def looks_since(self, moment):
         return [look for look in done(self.operations, "look") if look.sent > moment]

@@ -63,7 +63,6 @@ def test_every_form_of_a_write():
             equal(client.pipeline([["INCR", key + "n"]] * 50)[-1], 50 * time_of_it, "a pipeline in order")
             replies = [replica.connect().pipeline([["READONLY"], ["GET", key]])[1]]
             equal(replies, ["abc"], "the replica has it")
-            check(isinstance(client.ask("WATCH", key), RespError), "WATCH is refused")
             equal(client.call("CLIENT", "CAPA", "unconfirmed-writes"), "OK", "CLIENT CAPA")
             equal(client.call("WATCH", key), "OK", "WATCH")
             client.call("UNWATCH")

@@ -15,19 +15,19 @@ from differential import GROUND, compare  # noqa: E402
 pytestmark = [
     pytest.mark.busy,
     pytest.mark.also_on("8"),
-    pytest.mark.parametrize("other", [False, True], ids=["alone", "with_another_module"]),
+    pytest.mark.parametrize("kind", [{}, {"other": True}, {"fallback": True}], ids=["alone", "with_another_module", "fallback"]),
 ]
 
 MINUTES = option("minutes", 1)
 
 
-def test_fixed_seeds(other):
-    equal(compare(VERSION, seeds=(), minutes=0, pinned=range(1, GROUND + 1), other=other), 0, "differences")
+def test_fixed_seeds(kind):
+    equal(compare(VERSION, seeds=(), minutes=0, pinned=range(1, GROUND + 1), **kind), 0, "differences")
 
 
 @pytest.mark.release
-def test_fresh_seeds_end_no_server(other):
-    equal(compare(VERSION, itertools.count(SEED), MINUTES, pinned=[1], other=other), 0, "differences")
+def test_fresh_seeds_end_no_server(kind):
+    equal(compare(VERSION, itertools.count(SEED), MINUTES, pinned=[1], **kind), 0, "differences")
 
 
 if __name__ == "__main__":

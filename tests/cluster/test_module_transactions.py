@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""MULTI of a client that watches is the server's, under the filter: a wrong slot fails when queued, EXEC never runs half of a transaction."""
+"""With swim.server-transactions no, the server runs MULTI only after WATCH. A wrong slot then fails when it is queued."""
 import pytest
 
 from harness import check, equal, main, wait_until
@@ -16,7 +16,7 @@ def watched_multi(c):
 
 @pytest.mark.smoke
 def test_watched_transactions():
-    with SingleNode() as server:
+    with SingleNode({"swim.server-transactions": "no"}) as server:
         c = serve_all_slots(server)
         watched_multi(c)
         equal(c.ask("SET", "{t}a", "1"), "QUEUED", "queued")
@@ -73,7 +73,7 @@ def test_watched_transactions():
 
 def test_arguments_of_exec_never_reach_the_server():
     """Valkey 9.2 would run such a transaction."""
-    with SingleNode() as server:
+    with SingleNode({"swim.server-transactions": "no"}) as server:
         c, monitor = serve_all_slots(server), server.client()
         watched_multi(c)
         c("SET", "key", "value")

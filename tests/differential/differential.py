@@ -5,6 +5,7 @@ usage: differential.py [--server 8.0|8.1|9.0|9.1] [--seed N | --seeds A-B | --fr
        differential.py [--server 8.0|8.1|9.0|9.1] --play FILE
        differential.py --suite [--minutes M]
   --other  with another module beside, which lets clients wait
+  --fallback  with swim.server-transactions no
   --suite  on every server kept.txt and the first 100 seeds, which all have to be without a difference; then new seeds that
            follow from the commit, of which only the end of the module's server fails
 
@@ -37,10 +38,12 @@ GROUND = 100  # seeds that are always gone over
 
 
 class Comparison:
-    def __init__(self, version, other=False):
+    def __init__(self, version, other=False, fallback=False):
         self.version = version
+        self.kind = f"{version} fallback" if fallback else version  # for the first column of expected.tsv
         late = [] if version < "9" else ["late"]  # an older server ends when a module has the client of a write wait
-        self.pair = Pair(version, [" ".join([str(MODULE.parent / "other_module.so"), "doc", *late])] if other else [])
+        modules = [" ".join([str(MODULE.parent / "other_module.so"), "doc", *late])] if other else []
+        self.pair = Pair(version, modules, {"swim.server-transactions": "no"} if fallback else {})
         self.expected = Expected()
         native, module = (side.cluster[0] for side in self.pair.sides)
         self.documentation = catalogue(native)
@@ -56,7 +59,7 @@ class Comparison:
         """What was reported once is passed over, to get at what is behind it."""
         if found.kind in self.known and found.kind != wanted:
             return "on" if found.native[:1] == found.module[:1] == "-" else "end"
-        return self.expected.verdict(self.version, lines, found)
+        return self.expected.verdict(self.kind, lines, found)
 
     def differs(self, lines, wanted=None, patience=0.2):
         """The first difference, if one of this kind is wanted."""
@@ -99,9 +102,9 @@ def kept():
     return {title: read(lines) for title, lines in re.findall(r"^## (.*)\n((?:.+\n)+)", text, re.M)}
 
 
-def compare(version, seeds, minutes, pinned=(), other=False):
+def compare(version, seeds, minutes, pinned=(), other=False, fallback=False):
     """How many differences count. Behind pinned seeds, which are always played, new ones only fail for a grave one."""
-    comparison = Comparison(version, other)
+    comparison = Comparison(version, other, fallback)
     for text in too_much(comparison.pair):
         print(f"\n## server {version}: {text}")
         comparison.reported += 1
@@ -149,17 +152,20 @@ def main():
     parser.add_argument("--from", dest="first", type=int, default=1, help="this seed and those behind it")
     parser.add_argument("--minutes", type=float, default=None)
     parser.add_argument("--other", action="store_true", help="another module is loaded, too")
+    parser.add_argument("--fallback", action="store_true", help="the module runs transactions")
     parser.add_argument("--play", type=pathlib.Path, help="a file with the lines of a sequence")
     parser.add_argument("--suite", action="store_true", help="all servers, pinned seeds first")
     options = parser.parse_args()
     if options.suite:
         sys.exit(bool(suite(options.minutes or 2)))
     if options.play:
-        found = Comparison(options.server, options.other).differs(read(options.play.read_text()), patience=3)
+        comparison = Comparison(options.server, options.other, options.fallback)
+        found = comparison.differs(read(options.play.read_text()), patience=3)
         print(found or "no difference")
         sys.exit(bool(found))
     seeds = options.seeds or itertools.count(options.first)
-    sys.exit(bool(compare(options.server, seeds, options.minutes or (1e9 if options.seeds else 2), other=options.other)))
+    minutes = options.minutes or (1e9 if options.seeds else 2)
+    sys.exit(bool(compare(options.server, seeds, minutes, other=options.other, fallback=options.fallback)))
 
 
 if __name__ == "__main__":

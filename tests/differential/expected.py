@@ -1,6 +1,7 @@
 """The differences that are meant: expected.tsv. Patterns are regular expressions. Those of the server, the line and an earlier
 line of the connection match anywhere in it ("-" matches all); those of the two replies match all of them, and what the native
-reply's has in groups may be named in the module's, \1 being the first.
+reply's has in groups may be named in the module's, \1 being the first. With swim.server-transactions no, the
+server is its version followed by " fallback".
 
 `then` says whether the two clients are in the same state after it ("on") or the comparison of the sequence ends ("end").
 """

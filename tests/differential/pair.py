@@ -48,9 +48,9 @@ class Difference:
 
 
 class Pair:
-    def __init__(self, version, modules=()):
+    def __init__(self, version, modules=(), config=None):
         self.version = version
-        self.native, self.module = self.sides = [Side(native, version, modules) for native in (True, False)]
+        self.native, self.module = self.sides = [Side(native, version, modules, config) for native in (True, False)]
 
     def end(self):
         for side in self.sides:

@@ -40,12 +40,13 @@ class Ended(Exception):
 
 
 class Side:
-    def __init__(self, native, version, modules=()):
+    def __init__(self, native, version, modules=(), config=None):
         self.native, self.version, self.modules = native, version, modules
+        self.config = CONFIG | (config or {})
         self.begin()
 
     def begin(self):
-        self.cluster = start(self.native, CONFIG, self.version, self.modules)
+        self.cluster = start(self.native, self.config, self.version, self.modules)
         self.names = Names(self.cluster)
         self.hang_up()
         self.wires = {}

@@ -55,7 +55,7 @@ std::string parse_target(const LocalNode& local, const std::string& text, SlotGi
   return "";
 }
 
-// SLOTSRANGE a b [a b ...] NODE id, from `at` on, which it moves behind the gift.
+// SLOTSRANGE a b [a b ...] NODE id [AUTH user password], from `at` on, which it moves behind the gift.
 std::string parse_gift(const LocalNode& local, const Arguments& a, std::size_t& at, SlotGift& gift) {
   // Servers compare up to the first NUL, and valkey-cli 9.1 sends one at the end of this word.
   if (!equal_ignoring_case(a[at].c_str(), "slotsrange")) return "ERR syntax error";
@@ -71,6 +71,8 @@ std::string parse_gift(const LocalNode& local, const Arguments& a, std::size_t& 
   if (at + 1 >= a.size() || !equal_ignoring_case(a[at], "node")) return "ERR syntax error";
   if (auto error = parse_target(local, a[at + 1], gift); !error.empty()) return error;
   at += 2;
+  // Valkey 9.2 logs in at the target with these. Here the keys travel over the cluster bus, which needs no login.
+  if (at + 2 < a.size() && equal_ignoring_case(a[at], "auth")) at += 3;
   return "";
 }
 

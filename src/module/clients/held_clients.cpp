@@ -35,7 +35,8 @@ bool HeldClients::waits(Held& held) {
   auto& words = held.words.list;
   ClientState* state = clients_.find(held.client);
   if (words.empty())
-    return transactions_.waits(held.client) || (state && state->own_writes && waits_for_pause());
+    return transactions_.waits(held.client) ||
+           (state && transactions_.writes(held.client) && waits_for_pause());
   const int count = static_cast<int>(words.size());
   const Command* command = run_as_.find(words.data(), count);
   if (!state || !command) return false;
@@ -132,8 +133,8 @@ bool HeldClients::lacks_replicas(const Held& held) {
   const ClientState* state = clients_.find(held.client);
   const Command* command =
       words.empty() ? nullptr : run_as_.find(words.data(), static_cast<int>(words.size()));
-  const bool writes =
-      words.empty() ? state && state->own_writes : command && (command->write || command->may_write);
+  const bool writes = words.empty() ? state && transactions_.writes(held.client)
+                                    : command && (command->write || command->may_write);
   return writes && !takes_fewer(held) && confirmations_.refuses();
 }
 

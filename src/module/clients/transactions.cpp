@@ -8,13 +8,10 @@
 
 #include "module/server_api/brief_setting.hpp"
 #include "module/server_api/client_list.hpp"
-#include "runtime/node.hpp"
 
 namespace vswim::module {
 namespace {
 
-constexpr std::string_view discarded = "EXECABORT Transaction discarded because of: ";
-constexpr const char* previous_errors = "EXECABORT Transaction discarded because of previous errors.";
 constexpr std::string_view connection_commands[] = {
     "auth",
     "hello",
@@ -75,37 +72,15 @@ bool belongs_to_connection(std::string_view command) {
          std::end(connection_commands);
 }
 
-Transactions::~Transactions() {
-  for (auto& [client, queue] : queues_) release(queue);
-}
-
-void Transactions::release(Queue& queue) {
-  constexpr std::size_t spare_words_max = 256;
-  for (String* word : queue.words) {
-    if (word) api_.FreeString(nullptr, word);
-  }
-  queued_bytes_ -= queue.bytes;
-  if (!queue.words.empty() && queue.words.capacity() <= spare_words_max) {
-    queue.commands.clear();
-    queue.words.clear();
-    spare_.commands.swap(queue.commands);
-    spare_.words.swap(queue.words);
-  }
-  queue = Queue{};
-}
-
-Instant Transactions::time_for(const Queue& queue) {
-  return queue.runs_long ? runtime::instant_now() : filter_.fence.about_now(filter_.table);
-}
-
 void Transactions::end_largest(Ctx* ctx) {
   std::set<std::uint64_t> spared;  // CLIENT NO-EVICT
-  while (queued_bytes_ > memory_.of_all()) {
+  const auto& queues = filter_.queues.all();
+  while (filter_.queues.bytes() > memory_.of_all()) {
     const auto bytes = [&](const auto& entry) {
       return spared.contains(entry.first) ? 0 : entry.second.bytes;
     };
-    const auto largest = std::ranges::max_element(queues_, {}, bytes);
-    if (largest == queues_.end() || bytes(*largest) == 0) return;
+    const auto largest = std::ranges::max_element(queues, {}, bytes);
+    if (largest == queues.end() || bytes(*largest) == 0) return;
     const std::uint64_t client = largest->first;
     if (list_client(api_, ctx, client).keeps_memory) {
       spared.insert(client);
@@ -113,15 +88,8 @@ void Transactions::end_largest(Ctx* ctx) {
     }
     ++filter_.counters.evicted;
     api_.DeauthenticateAndCloseClient(ctx, client);
-    forget(client);
+    filter_.queues.forget(client);
   }
-}
-
-void Transactions::forget(std::uint64_t client) {
-  const auto found = queues_.find(client);
-  if (found == queues_.end()) return;
-  release(found->second);
-  queues_.erase(found);
 }
 
 void Transactions::multi(Ctx* ctx, ClientState& client, bool asking) {
@@ -130,90 +98,79 @@ void Transactions::multi(Ctx* ctx, ClientState& client, bool asking) {
 }
 
 void Transactions::discard(Ctx* ctx, ClientState& client) {
-  forget(client.id);
-  client.end_own_transaction();
+  filter_.end_own_transaction(client);
   api_.ReplyWithSimpleString(ctx, "OK");
 }
 
 void Transactions::refuse(Ctx* ctx, std::uint64_t client, std::string_view why) {
-  forget(client);
-  if (ClientState* state = clients_.find(client)) state->end_own_transaction();
-  api_.ReplyWithError(ctx, (std::string(discarded) + std::string(why)).c_str());
+  if (ClientState* state = clients_.find(client)) filter_.end_own_transaction(*state);
+  api_.ReplyWithError(ctx, (std::string(discarded_prefix) + std::string(why)).c_str());
 }
 
 void Transactions::queue(Ctx* ctx, ClientState& client, const Command* command,
                          const std::vector<String*>& words) {
   api_.ReplyWithSimpleString(ctx, "QUEUED");
   if (client.aborted) return;
-  Queue& queue = queues_[client.id];
-  if (queue.commands.empty()) std::swap(queue, spare_);
-  queue.commands.push_back({command, queue.words.size(), static_cast<int>(words.size())});
-  for (String* word : words) {
-    queue.words.push_back(api_.HoldString(nullptr, word));
-    const std::size_t bytes = api_.text(word).size() + sizeof(void*);
-    queue.bytes += bytes;
-    queued_bytes_ += bytes;
-  }
-  if (command) {
-    queue.runs_long |= command->script || command->name.starts_with("debug");
-    const bool may_write = command->write || command->may_write;
-    client.own_writes |= may_write;
-    queue.needs_ownership |= may_write || command->has_keys();
-    queue.asks_first |= command->script || command->name == std::string_view("config|set") ||
-                        (command->deny_oom && queue.changes && !queue.deny_oom);
-    queue.changes |= may_write;
-    queue.deny_oom |= command->deny_oom;
-    const std::int32_t slot = client.queued_slot;
-    queue.keyless_writes |= may_write && slot == ClientState::no_slot;
-    if (slot != ClientState::no_slot) {
-      queue.several_slots |=
-          client.queued_cross || (queue.slot != ClientState::no_slot && queue.slot != slot);
-      queue.slot = slot;
-    }
-  }
+  CommandQueue& queue = filter_.queues.of(client.id);
+  const Arguments arguments{api_, nullptr, static_cast<int>(words.size()), words.data()};
+  filter_.queues.add(queue, command, arguments, {client.queued_slot, client.queued_cross});
   if (queue.bytes > ClientMemory::little && queue.bytes > memory_.of_a_query())
     api_.DeauthenticateAndCloseClient(ctx, client.id);
-  if (queued_bytes_ > ClientMemory::little) end_largest(ctx);
+  if (filter_.queues.bytes() > ClientMemory::little) end_largest(ctx);
 }
 
-Verdict Transactions::judge(Queue& queue, ClientState& client, bool asking, Instant now) {
-  const bool one_slot = queue.slot != ClientState::no_slot && !queue.several_slots && !queue.keyless_writes;
-  if (one_slot && !filter_.situation.exporting &&
-      core::serves_as_ever(filter_.table, static_cast<core::Slot>(queue.slot), now))
-    return {};
-  if (queue.several_slots)
-    return {core::Decision::crossslot, "CROSSSLOT Keys in request don't hash to the same slot"};
-  if (queue.slot != ClientState::no_slot) {
-    std::vector<Router::WholeCommand> all;
-    for (Queued& queued : queue.commands) {
-      if (queued.command) all.push_back({queued.command, &queue.words[queued.first], queued.count});
+// As commands, the reads of the conditions are routed with the transaction, and checked against the user's rights.
+void Transactions::add_conditions(const ClientState& client, const std::vector<String*>& exec) {
+  if (exec.size() == 1) return;
+  CommandQueue& queue = filter_.queues.of(client.id);
+  const Arguments arguments{api_, nullptr, static_cast<int>(exec.size()), exec.data()};
+  queue.conditions = parse_exec_conditions(arguments.words()).value_or(std::vector<ExecCondition>{});
+  for (const ExecCondition& condition : queue.conditions) {
+    Strings words(api_);
+    words.add(api_.names.of(condition.value ? "get" : "exists"));
+    words.add(condition.key);
+    const Arguments read{api_, nullptr, 2, words.data()};
+    const Command* command = run_as_.find(words.data(), read.count);
+    filter_.queues.add(queue, command, read,
+                       command != nullptr ? filter_.router.slots_of(*command, read) : KeySlots{});
+  }
+}
+
+bool Transactions::meets_conditions(Ctx* ctx, CommandQueue& queue, Outcomes& outcomes) {
+  std::size_t at = queue.commands.size() - queue.conditions.size();
+  for (const ExecCondition& condition : queue.conditions) {
+    const auto& read = queue.commands[at++];
+    const Answer answer = run_as_.execute(ctx, &queue.words[read.first], read.count);
+    if (answer.reply() == nullptr || !answer.error().empty()) {
+      outcomes.error = std::string(discarded_prefix).append(answer.error());
+      return false;
     }
-    Verdict verdict = filter_.router.judge_together(static_cast<core::Slot>(queue.slot), all, client, asking);
-    if (verdict.decision != core::Decision::serve) return verdict;
+    CallReply* reply = answer.reply();
+    const bool matches = condition.value ? api_.CallReplyType(reply) == reply_type::string &&
+                                               api_.text(reply) == *condition.value
+                                         : api_.CallReplyInteger(reply) > 0;
+    outcomes.is_nil = matches == condition.is_negated;
+    if (outcomes.is_nil) return false;
   }
-  for (Queued& queued : queue.commands) {
-    if (!queued.command) continue;
-    const Arguments words = words_of(queue, queued);
-    Verdict verdict = filter_.router.judge({words, *queued.command, client, asking});
-    if (verdict.decision != core::Decision::serve) return verdict;
-  }
-  return {};
+  return true;
+}
+
+core::Decision Transactions::decide(ClientState& client) {
+  CommandQueue& queue = filter_.queues.of(client.id);
+  return filter_.router.judge(queue, client, client.transaction_asking, filter_.time_for(queue)).decision;
 }
 
 bool Transactions::waits(std::uint64_t id) {
   ClientState* client = clients_.find(id);
-  const auto found = queues_.find(id);
-  if (!client || !client->own_transaction || client->aborted || found == queues_.end()) return false;
-  return judge(found->second, *client, client->own_asking, time_for(found->second)).decision ==
-         core::Decision::hold;
+  return client && client->own_transaction && !client->aborted && decide(*client) == core::Decision::hold;
 }
 
 // Memory, role, disk and replicas are the same for all of them: asked for the first of each kind, where the
 // server would not refuse the first that changes something.
-std::string Transactions::standing_refusal(Ctx* ctx, Queue& queue) {
+std::string Transactions::standing_refusal(Ctx* ctx, CommandQueue& queue) {
   bool first = true, write = true, oom = true;
   if (!queue.asks_first) return {};
-  for (Queued& queued : queue.commands) {
+  for (const auto& queued : queue.commands) {
     if (!queued.command) continue;
     const bool asks = first || (write && queued.command->write) || (oom && queued.command->deny_oom);
     if (!asks) continue;
@@ -231,16 +188,15 @@ void Transactions::exec(Ctx* ctx, std::uint64_t id) {
   ClientState* client = clients_.find(id);
   if (!client || !client->own_transaction) return void(api_.ReplyWithError(ctx, "ERR EXEC without MULTI"));
   if (client->aborted) {
-    client->end_own_transaction();
-    forget(id);
-    return void(api_.ReplyWithError(ctx, previous_errors));
+    filter_.end_own_transaction(*client);
+    return void(api_.ReplyWithError(ctx, previous_errors_text));
   }
   if (!runs_long(id)) {
-    const bool asking = client->own_asking;
-    Queue queue = take(*client);
+    const bool asking = client->transaction_asking;
+    CommandQueue queue = take(*client);
     Outcomes outcomes;
     run_all(ctx, queue, id, asking, outcomes);
-    release(queue);
+    filter_.queues.release(queue);
     if (answer(ctx, id, outcomes)) return;
     const auto kept = std::make_shared<Outcomes>(std::move(outcomes));
     return detached_.answer(ctx, [this, id, kept](Ctx* replying) { return answer(replying, id, *kept); });
@@ -266,25 +222,22 @@ void Transactions::run_uninterrupted(Ctx* ctx, const std::function<void()>& work
 }
 
 bool Transactions::runs_long(std::uint64_t id) {
-  const auto found = queues_.find(id);
   ClientState* client = clients_.find(id);
-  return client && found != queues_.end() && found->second.runs_long &&
-         judge(found->second, *client, client->own_asking, runtime::instant_now()).decision ==
-             core::Decision::serve;
+  return client && filter_.queues.of(id).runs_long && decide(*client) == core::Decision::serve;
 }
 
 // The transaction is over for its client, whatever becomes of it.
-Transactions::Queue Transactions::take(ClientState& client) {
+CommandQueue Transactions::take(ClientState& client) {
   client.end_own_transaction();
-  return std::exchange(queues_[client.id], Queue{});
+  return std::exchange(filter_.queues.of(client.id), {});
 }
 
 DetachedRuns::Work Transactions::exec_later(std::uint64_t id) {
   ClientState* client = clients_.find(id);
   if (!client) return [](Ctx*) -> DetachedRuns::Reply { return [](Ctx*) { return true; }; };
-  const bool asking = client->own_asking;
-  const std::shared_ptr<Queue> queue(new Queue(take(*client)), [this](Queue* kept) {
-    release(*kept);
+  const bool asking = client->transaction_asking;
+  const std::shared_ptr<CommandQueue> queue(new CommandQueue(take(*client)), [this](CommandQueue* kept) {
+    filter_.queues.release(*kept);
     delete kept;
   });
   return [this, queue, id, asking](Ctx* later) -> DetachedRuns::Reply {
@@ -306,27 +259,35 @@ void Transactions::limit(Outcomes& outcomes) const {
 }
 
 // All of it or, with one error, nothing.
-bool Transactions::run_all(Ctx* ctx, Queue& queue, std::uint64_t id, bool asking, Outcomes& outcomes) {
+bool Transactions::run_all(Ctx* ctx, CommandQueue& queue, std::uint64_t id, bool asking, Outcomes& outcomes) {
   ClientState* client = clients_.find(id);
   if (!client) return true;
-  const Instant now = time_for(queue);
-  Verdict verdict = judge(queue, *client, asking, now);
+  const Instant now = filter_.time_for(queue);
+  Verdict verdict = filter_.router.judge(queue, *client, asking, now);
+  if (client->watching && verdict.decision != core::Decision::hold) {
+    outcomes.is_nil = !filter_.watches.is_intact(*client, queue.changes, now);
+    Watches::end(*client);
+    if (outcomes.is_nil) return true;
+  }
   if (verdict.decision != core::Decision::serve) {
     outcomes.error = std::move(verdict.text);
   } else if (const std::string refusal = standing_refusal(ctx, queue); !refusal.empty()) {
-    outcomes.error = std::string(discarded) + refusal;
+    outcomes.error = std::string(discarded_prefix) + refusal;
   }
   if (!outcomes.error.empty()) return verdict.decision != core::Decision::hold;
   filter_.runs_now(id, queue.needs_ownership ? now : Instant{}, asking);
+  if (!meets_conditions(ctx, queue, outcomes)) return true;
+  queue.commands.resize(queue.commands.size() - queue.conditions.size());
   outcomes.of.reserve(queue.commands.size());
   bool admitted = queue.asks_first;  // the server asks once, not before each command
-  for (Queued& queued : queue.commands) {
+  for (const auto& queued : queue.commands) {
     const std::string_view error =
-        outcomes.of.emplace_back(run(ctx, queued.command, words_of(queue, queued), id, admitted))
+        outcomes.of
+            .emplace_back(run(ctx, queued.command, &queue.words[queued.first], queued.count, id, admitted))
             .answer.error();
     const bool refused = !queued.command || !queued.command->script;  // a script's error comes from within
     if (!admitted && refused && is_standing(error)) {
-      outcomes.error = std::string(discarded).append(error);
+      outcomes.error = std::string(discarded_prefix).append(error);
       return true;
     }
     limit(outcomes);
@@ -336,6 +297,7 @@ bool Transactions::run_all(Ctx* ctx, Queue& queue, std::uint64_t id, bool asking
 }
 
 bool Transactions::answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcomes) {
+  if (outcomes.is_nil) return api_.ReplyWithNullArray(ctx) == api_ok;
   if (!outcomes.error.empty()) return api_.ReplyWithError(ctx, outcomes.error.c_str()) == api_ok;
   const auto has_come = [](const Outcome& outcome) { return outcome.answer.has_come(); };
   if (!std::ranges::all_of(outcomes.of, has_come)) return false;
@@ -349,10 +311,9 @@ bool Transactions::answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcom
   return true;
 }
 
-Transactions::Outcome Transactions::run(Ctx* ctx, const Command* command, const Arguments& arguments,
+Transactions::Outcome Transactions::run(Ctx* ctx, const Command* command, String** words, int count,
                                         std::uint64_t client, bool admitted) {
-  String** words = arguments.list;
-  const int count = arguments.count;
+  const Arguments arguments{api_, nullptr, count, words};
   if (command) {
     if (auto text = filter_.router.refusal_of(*command, arguments); !text.empty())
       return {{api_, std::move(text)}};

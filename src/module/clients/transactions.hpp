@@ -1,6 +1,6 @@
-// MULTI as this module runs it, for clients that watch nothing: the server's own cannot answer -MOVED inside
-// of a transaction. The filter routes and refuses commands when they are queued, as a server in cluster mode
-// does, and EXEC runs all of them or none, in one step of the event loop, replicated as one transaction.
+// MULTI as this module runs it. That is needed when EXEC has to wait, for replicas or for a handover, and on servers whose own
+// transaction the module cannot end (commands/server_transaction.hpp). The filter routes and refuses commands when they are queued,
+// as a server in cluster mode does, and EXEC runs all of them or none, in one step of the event loop, replicated as one transaction.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +9,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <vector>
 
 #include "module/clients/client_memory.hpp"
@@ -19,6 +18,9 @@
 #include "module/server_api/api.hpp"
 
 namespace vswim::module {
+
+constexpr std::string_view discarded_prefix = "EXECABORT Transaction discarded because of: ";
+constexpr const char* previous_errors_text = "EXECABORT Transaction discarded because of previous errors.";
 
 class Transactions {
  public:
@@ -32,13 +34,11 @@ class Transactions {
         access_(access),
         clients_(clients),
         memory_(settings) {}
-  ~Transactions();
-  Transactions(const Transactions&) = delete;
-  Transactions& operator=(const Transactions&) = delete;
 
   // The commands, of ctx's client.
   void multi(Ctx* ctx, ClientState& client, bool asking);
   void queue(Ctx* ctx, ClientState& client, const Command* command, const std::vector<String*>& words);
+  void add_conditions(const ClientState& client, const std::vector<String*>& exec);
   void exec(Ctx* ctx, std::uint64_t client);
   void discard(Ctx* ctx, ClientState& client);
   // EXEC runs nothing, for this reason.
@@ -50,49 +50,30 @@ class Transactions {
   DetachedRuns::Work exec_later(std::uint64_t client);
   // Scripts of a client that cannot wait for them.
   void run_uninterrupted(Ctx* ctx, const std::function<void()>& work);
-  void forget(std::uint64_t client);  // it has disconnected
+  bool writes(std::uint64_t client) { return filter_.queues.of(client).changes; }
 
  private:
-  struct Queued {
-    const Command* command = nullptr;  // none: COMMAND does not have it
-    std::size_t first = 0;             // of its words in the queue's
-    int count = 0;
-  };
-  struct Queue {
-    std::vector<Queued> commands;
-    std::vector<String*> words;  // null where the server has taken one over
-    std::size_t bytes = 0;
-    std::int32_t slot = ClientState::no_slot;
-    bool several_slots = false;
-    bool needs_ownership = false;
-    bool keyless_writes = false;
-    bool changes = false, deny_oom = false;  // something in it
-    bool asks_first = false;  // the server could refuse a command when others have changed something
-    bool runs_long = false;   // scripts, which let the server serve others meanwhile
-  };
   struct Outcome {
     Answer answer;
     int zeros = 0;  // instead: one, or an array of two
   };
   struct Outcomes {
     std::vector<Outcome> of;
+    bool is_nil = false;     // Nothing was run, because a watch or a condition has failed.
     std::string error;       // nothing was run
     std::size_t bytes = 0;   // of the answers
     bool too_large = false;  // what came behind them was dropped: their client is ended for it
   };
-  Arguments words_of(Queue& queue, const Queued& queued) const {
-    return {api_, nullptr, queued.count, &queue.words[queued.first]};
-  }
-  Instant time_for(const Queue& queue);
-  void release(Queue& queue);
   void end_largest(Ctx* ctx);  // until all that is queued is within maxmemory-clients
-  Queue take(ClientState& client);
+  CommandQueue take(ClientState& client);
   // False when nothing was run because it is held (the error says so).
-  bool run_all(Ctx* ctx, Queue& queue, std::uint64_t client, bool asking, Outcomes& outcomes);
+  bool run_all(Ctx* ctx, CommandQueue& queue, std::uint64_t client, bool asking, Outcomes& outcomes);
   bool answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcomes);  // false: some have not come yet
-  Verdict judge(Queue& queue, ClientState& client, bool asking, Instant now);
-  std::string standing_refusal(Ctx* ctx, Queue& queue);
-  Outcome run(Ctx* ctx, const Command* command, const Arguments& words, std::uint64_t client, bool admitted);
+  core::Decision decide(ClientState& client);
+  bool meets_conditions(Ctx* ctx, CommandQueue& queue, Outcomes& outcomes);
+  std::string standing_refusal(Ctx* ctx, CommandQueue& queue);
+  Outcome run(Ctx* ctx, const Command* command, String** words, int count, std::uint64_t client,
+              bool admitted);
   void limit(Outcomes& outcomes) const;  // counts the last answer, or drops it
 
   const Api& api_;
@@ -102,9 +83,6 @@ class Transactions {
   Access& access_;
   ClientTable& clients_;
   ClientMemory memory_;
-  std::size_t queued_bytes_ = 0;                     // of all clients
-  std::unordered_map<std::uint64_t, Queue> queues_;  // an entry stays, empty, behind its EXEC
-  Queue spare_;                                      // empty: the memory of one that is over, for the next
 };
 
 // The server's words when a user lost a right between queueing and EXEC.

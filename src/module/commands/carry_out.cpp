@@ -32,6 +32,9 @@ void hide_passwords(const Api& api, Ctx* ctx, Special special, const std::vector
   if (special == Special::acl) hide(2, 1, words.size());
   if (special == Special::config && words.size() > 1 && equal_ignoring_case(api.text(words[1]), "set"))
     hide(3, 2, words.size());
+  for (std::size_t i = 2; special == Special::cluster && i < words.size(); ++i) {
+    if (equal_ignoring_case(api.text(words[i]), "auth")) hide(i + 1, 1, i + 3);  // of MIGRATESLOTS
+  }
   for (std::size_t i = 6; special == Special::migrate && i < words.size(); ++i) {
     if (equal_ignoring_case(api.text(words[i]), "auth")) hide(i + 1, 1, i + 2);
     if (equal_ignoring_case(api.text(words[i]), "auth2")) hide(i + 1, 1, i + 3);
@@ -70,6 +73,7 @@ void carry_out(const CommandContext& context, Ctx* ctx, ClientState& client, Ord
     case Order::queue: return transactions.queue(ctx, client, command, words);
     case Order::discard: return transactions.discard(ctx, client);
     case Order::exec:
+      transactions.add_conditions(client, words);
       return transactions.waits(client.id) || context.filter.confirms(client)
                  ? context.held.hold(ctx, {}, asking)
                  : transactions.exec(ctx, client.id);

@@ -190,7 +190,8 @@ bool before_psync(Filter& filter, const Call& call) {
 // No failover loses what its number counts. The server answers where it would not wait, and where it refuses.
 bool before_wait(Filter& filter, const Call& call) {
   const Arguments& words = call.arguments;
-  if (filter.situation.native_replica || call.client.in_transaction || words.count != 3) return false;
+  if (filter.situation.native_replica || words.count != 3) return false;
+  if (call.client.in_transaction && !filter.table.policy.routes_by_slot) return false;
   if (filter.cannot_wait(call.client)) return false;  // the server can have it wait, and counts as natively
   if (positive(words[1]).value_or(0) == 0 || !positive(words[2])) return false;
   filter.replacement.order(call, Order::act, call.command.checks);

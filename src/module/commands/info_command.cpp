@@ -79,6 +79,7 @@ void InfoCommand::add_section(InfoCtx* info, bool crash_report) const {
   number("redirects_clusterdown", routed.clusterdown);
   number("redirects_crossslot", routed.crossslot);
   number("commands_refused", routed.refused);
+  text("transactions", filter_.situation.server_transactions ? "server" : "module");
   number("transactions_aborted", filter_.counters.aborted);
   number("commands_held", filter_.counters.held);
   number("clients_held", held_.size());

@@ -22,7 +22,7 @@ bool is_number(std::string_view text) {
 bool is_other_database(std::string_view text) { return is_number(text) && text != "0"; }
 
 std::string refused_select(int server_version, const CommandWords& words) {
-  if (words.size() != 2 || !is_other_database(words[1])) return {};
+  if (words.size() < 2 || !is_other_database(words[1])) return {};
   return server_version >= several_databases ? out_of_range : "ERR SELECT is not allowed in cluster mode";
 }
 
@@ -30,7 +30,7 @@ std::string refused_swapdb(int, const CommandWords&) { return "ERR SWAPDB is not
 
 std::string refused_move(int server_version, const CommandWords& words) {
   if (server_version < several_databases) return "ERR MOVE is not allowed in cluster mode";
-  return words.size() == 3 && is_other_database(words[2]) ? out_of_range : "";
+  return words.size() >= 3 && is_other_database(words[2]) ? out_of_range : "";
 }
 
 std::string refused_copy(int, const CommandWords& words) {

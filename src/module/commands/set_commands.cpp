@@ -1,7 +1,7 @@
 #include "module/commands/set_commands.hpp"
 
 #include "module/commands/command_context.hpp"
-#include "module/commands/transaction_commands.hpp"
+#include "module/commands/server_transaction.hpp"
 
 namespace vswim::module {
 
@@ -25,8 +25,7 @@ bool before_multi_in_set(Filter& filter, const Call& call) {
   const auto decision = filter.router.decide_in_set(true, filter.fence.about_now(filter.table));
   if (decision == core::Decision::clusterdown) filter.step_down.part_with(call.client.id);
   const bool confirms = filter.confirms(call.client) || call.client.confirms == ClientState::Confirms::yes;
-  if (confirms || decision != core::Decision::serve) return before_multi(filter, call);
-  call.client.in_transaction = true;
+  begin_transaction(filter, call, confirms || decision != core::Decision::serve);
   return true;
 }
 
@@ -34,7 +33,7 @@ bool before_exec_in_set(Filter& filter, const Call& call) {
   ClientState& client = call.client;
   if (!client.in_transaction) return true;
   const Instant now = runtime::instant_now();
-  const bool needs_data = client.transaction_slot != ClientState::no_slot;
+  const bool needs_data = client.transaction_uses_data || call.arguments.count > 1;  // Conditions read keys.
   const bool runs = filter.router.decide_in_set(client.transaction_writes, now) == core::Decision::serve &&
                     !filter.confirms(client);
   client.end_transaction();

@@ -87,7 +87,8 @@ std::int32_t SlotUsage::slot_of(const Command& command, String** words, int coun
 
 void SlotUsage::on_result(const CommandResult& result, std::uint64_t replicas) {
   if (!enabled_ || result.is_module_client != 0 || result.count < 1) return;
-  if ((api_.GetContextFlags(ctx_) & context_flag::script) != 0) return;  // counts as the script
+  const int flags = api_.GetContextFlags(ctx_);
+  if ((flags & context_flag::script) != 0) return;  // counts as the script
   String** words = result.words;
   int count = result.count;
   const std::string_view name = result.name ? result.name : "";
@@ -123,7 +124,10 @@ void SlotUsage::on_result(const CommandResult& result, std::uint64_t replicas) {
     return;
   }
   usage.bytes_in += bytes;
-  usage.cpu_us += exec && order ? user->order_took_us : static_cast<std::uint64_t>(result.duration_us);
+  if ((flags & context_flag::multi) != 0)
+    client.queued = slot;  // Its time is part of that of EXEC.
+  else
+    usage.cpu_us += exec && order ? user->order_took_us : static_cast<std::uint64_t>(result.duration_us);
   if (result.dirty > 0 && !situation_.native_replica) usage.bytes_out += bytes * replicas;
 }
 

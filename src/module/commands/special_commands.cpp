@@ -9,10 +9,11 @@
 #include "module/commands/debug_command.hpp"
 #include "module/commands/latency_command.hpp"
 #include "module/commands/migrate_command.hpp"
+#include "module/commands/own_transaction.hpp"
 #include "module/commands/refused_commands.hpp"
+#include "module/commands/server_transaction.hpp"
 #include "module/commands/set_commands.hpp"
 #include "module/commands/shutdown_command.hpp"
-#include "module/commands/transaction_commands.hpp"
 #include "module/commands/visible_keys.hpp"
 
 namespace vswim::module {
@@ -57,7 +58,7 @@ constexpr SpecialCommand special_commands[] = {
                   bool asking) { context.publications.answer(ctx, words, asking); }},
     {.kind = Special::asking, .ours = alone, .answer = answer_asking, .counted = true},
 
-    // ---- transactions: the server cannot answer a command inside of its MULTI with MOVED ----
+    // ---- transactions ----
     {.kind = Special::multi, .before = before_multi, .counted = true},
     {.kind = Special::exec, .before = before_exec, .counted = true},
     {.kind = Special::discard, .before = before_discard, .counted = true},
@@ -152,6 +153,6 @@ const SpecialCommand& special_command(Special kind, bool in_set) {
   return (in_set ? in_sets.data() : special_commands)[static_cast<std::size_t>(kind)];
 }
 
-SpecialCommands all_special_commands() { return {special_command, in_own_transaction}; }
+SpecialCommands all_special_commands() { return {special_command, in_own_transaction, on_queued}; }
 
 }  // namespace vswim::module

@@ -24,6 +24,7 @@ struct OwnSettings {
   std::int64_t min_sync_replicas = 0;
   bool sync_shortage_refuses = false;
   bool serve_without_majority = false;
+  bool server_transactions = false;
   bool rebalance = false;
   bool keeper = false;
   bool adaptive_lease = false;
@@ -122,6 +123,9 @@ inline constexpr Setting own_settings[] = {
      Changed::by_config_set,
      "a shard that has lost most of its voters [goes on](recovering.md#wait-or-serve), and writes may be "
      "dropped; no: it waits"},
+    {"server-transactions", YesNoSetting{&OwnSettings::server_transactions, true}, Changed::by_config_set,
+     "the server [runs transactions](applications.md#transactions); with `no`, the module does, using only "
+     "the module API"},
     {"core-stall-limit-ms", NumberSetting{&OwnSettings::core_stall_limit_ms, 10'000, 100, 3'600'000},
      Changed::by_restart,
      "a command may keep the server busy for so long; then its client is disconnected and a replica takes "

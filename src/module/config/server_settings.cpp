@@ -1,6 +1,8 @@
 #include "module/config/server_settings.hpp"
 
+#include <algorithm>
 #include <charconv>
+#include <limits>
 #include <utility>
 
 #include "module/config/arguments.hpp"
@@ -94,6 +96,10 @@ core::Settings ServerSettings::core_settings(std::uint16_t bus_port, Duration le
   settings.require_full_coverage = yes("cluster-require-full-coverage");
   settings.allow_reads_when_down = yes("cluster-allow-reads-when-down");
   settings.replica_no_failover = yes("cluster-replica-no-failover");
+  // From Valkey 9.2 on. The lowest number wins, as with replica-priority, but its default is 0.
+  constexpr std::int64_t most = std::numeric_limits<std::int32_t>::max();
+  settings.priority =
+      static_cast<std::uint32_t>(std::min(settings.priority + number("cluster-replica-priority", 0), most));
   settings.replica_validity_factor =
       number("cluster-replica-validity-factor", settings.replica_validity_factor);
   settings.allow_replica_migration = yes("cluster-allow-replica-migration");

@@ -13,6 +13,7 @@
 #include "module/config/tls_settings.hpp"
 #include "module/config/warnings.hpp"
 #include "module/keyspace/plain_strings.hpp"
+#include "module/server_api/releases.hpp"
 #include "module/server_api/users.hpp"
 #include "runtime/replace_file.hpp"
 #include "runtime/state_file.hpp"
@@ -137,6 +138,7 @@ void Settings::read_server() {
   server_ = ServerSettings::read(api_, ctx_);
   if (server_.text("dir") != directory) keep_state_in_reach(directory);
   keep_backlog();
+  prevent_throttling();
   read_users();
 }
 
@@ -265,6 +267,9 @@ bool Settings::read_users() {
 
 void Settings::check_configuration() {
   warnings_ = configuration_warnings(own, text_of(configuration_path()), server_.client_port(), bus_port_);
+  if (!is_tested_release(api_))
+    warnings_.emplace_back(
+        "the module is not tested on this release of the server; the tested ones are Valkey 8.0 to 9.1");
   for (const auto& warning : warnings_) log_.warning(warning);
 }
 
@@ -273,6 +278,15 @@ void Settings::check_configuration() {
 void Settings::keep_backlog() const {
   if (server_.number(backlog_ttl, 0) == 0) return;
   const Reply set(api_, api_.Call(ctx_, "CONFIG", "ccc", "SET", backlog_ttl, "0"));
+}
+
+// Valkey 9.2 runs a throttled write without showing it to the filter again, and its slot may have left by then.
+void Settings::prevent_throttling() const {
+  constexpr const char* throttling = "repl-throttling-enabled";
+  if (!server_.yes(throttling)) return;
+  const Reply set(api_, api_.Call(ctx_, "CONFIG", "ccc", "SET", throttling, "no"));
+  log_.warning(
+      "repl-throttling-enabled is set to no, because a delayed write could run after its slot has moved");
 }
 
 void Settings::shorten_sync_delay() {

@@ -59,6 +59,7 @@ class Settings {
   std::string migration_obstacle() const;
   std::string configuration_path() const;
   void keep_backlog() const;
+  void prevent_throttling() const;
   void keep_state_in_reach(const std::string& former_directory) const;
 
   const Api& api_;

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/text.hpp"
@@ -11,14 +12,15 @@
 #include "module/filter/command_keys.hpp"
 #include "module/filter/command_table.hpp"
 #include "module/server_api/api.hpp"
+#include "module/server_api/discard_transaction.hpp"
 
 namespace vswim::module {
 
 struct Arguments {
   const Api& api;
-  FilterCtx* filter;        // null for a command that this module runs:
-  int count;                //
-  String** list = nullptr;  // then these
+  FilterCtx* filter;              // null for a command that this module runs:
+  int count;                      //
+  String* const* list = nullptr;  // then these
 
   std::size_t size() const { return static_cast<std::size_t>(count); }
   String* at(int i) const { return list ? list[i] : api.CommandFilterArgGet(filter, i); }
@@ -34,6 +36,17 @@ struct Arguments {
     words.clear();
     for (int i = 0; i < count; ++i) words.push_back(at(i));
   }
+  // Makes it the command `name` without arguments. From then on `count` is out of date.
+  void replace_with(std::string_view name) const {
+    String* word = api.make(name);
+    for (int i = count - 1; i > 0; --i) api.CommandFilterArgDelete(filter, i);
+    api.CommandFilterArgReplace(filter, 0, word);
+  }
+};
+
+struct KeySlots {
+  std::int32_t slot = ClientState::no_slot;  // of the first key
+  bool cross = false;                        // Another key has another slot.
 };
 
 struct Call {
@@ -52,6 +65,14 @@ inline bool has_flag(const Api& api, const ClientState& client, std::uint64_t fl
 // The server may have refused the MULTI that was passed on.
 inline bool in_server_transaction(const Api& api, const ClientState& client) {
   return client.in_transaction && has_flag(api, client, client_flag_multi);
+}
+
+// Makes the server's transaction one of this module's. That ends its WATCH, after which it must not run.
+inline void take_over_transaction(ClientState& client) {
+  discard_transaction(client.id);
+  client.end_transaction();
+  client.begin_own_transaction(client.transaction_asking);
+  client.aborted = std::exchange(client.watching, false);
 }
 
 }  // namespace vswim::module

@@ -27,8 +27,7 @@ enum class Order : std::uint8_t {
 struct ClientState {
   static constexpr std::int32_t no_slot = -1;
 
-  std::uint64_t id = 0;  // 0: empty cell (the server's ids start at 1)
-  std::int32_t transaction_slot = no_slot;
+  std::uint64_t id = 0;                 // 0: empty cell (the server's ids start at 1)
   std::int32_t waiting_slot = no_slot;  // its last command may wait for keys of this slot, in the server
   bool waiting_writes = false;
   Order order = Order::none;          // what the filter left for its last command
@@ -56,20 +55,17 @@ struct ClientState {
       false;  // so is this command: from another shard, and as safe here as this shard's keys are
   bool reply_awaits_write = false;  // If its current command writes, the reply is held for confirmation.
   bool sent_script_since_multi = false;
-  // A transaction of the server's.
-  bool in_transaction =
-      false;  // MULTI was passed on; whether the server refused it shows at the next command
-  bool transaction_writes = false;
-  bool transaction_flushes = false;        // something in it may empty all slots
-  bool transaction_several_slots = false;  // a script in it may touch several
-  bool transaction_asking = false;         // ASKING before MULTI holds for all of it.
   bool watching = false;
+  bool transaction_asking = false;  // ASKING before MULTI holds for the whole transaction.
+  // These describe a transaction that the server runs (server_transaction.hpp).
+  bool in_transaction = false;         // MULTI was passed on, but the server may have refused it.
+  bool transaction_caching = false;    // CLIENT CACHING YES came before MULTI.
+  bool transaction_uses_data = false;  // This and the next one are for sets, which keep no queue.
+  bool transaction_writes = false;
   // A transaction of this module's own (transactions.hpp).
   bool own_transaction = false;
   bool aborted = false;                // a command was refused when it was queued
-  bool own_writes = false;             // something in it may write
-  bool own_asking = false;             // ASKING before MULTI holds for all of it
-  bool own_exec = false;               // EXEC has come
+  bool own_exec = false;               // EXEC was this client's last command.
   bool queued_cross = false;           // the command that is being queued has keys of several slots,
   std::int32_t queued_slot = no_slot;  // and this is the first one's
 
@@ -78,15 +74,11 @@ struct ClientState {
   bool waits_harmlessly() const { return waits_for_us || order != Order::none || waiting_slot != no_slot; }
   void begin_own_transaction(bool after_asking) {
     own_transaction = true;
-    aborted = own_writes = false;
-    own_asking = after_asking;
+    aborted = false;
+    transaction_asking = after_asking;
   }
-  void end_own_transaction() { own_transaction = aborted = own_writes = own_asking = own_exec = false; }
-  void end_transaction() {
-    in_transaction = false;
-    transaction_slot = no_slot;
-    transaction_writes = transaction_flushes = transaction_several_slots = transaction_asking = false;
-  }
+  void end_own_transaction() { own_transaction = aborted = false; }
+  void end_transaction() { in_transaction = transaction_uses_data = transaction_writes = false; }
 };
 
 class ClientTable {

@@ -43,7 +43,7 @@ Filter::Filter(const Api& server, Ctx* context, const CommandTable& commands, Sp
       access(the_access),
       hooks(std::move(the_hooks)),
       router(api, ctx, commands, specials, table, situation, fence, hooks.silently_changed, hooks.arrives),
-      replacement(api, ctx, access, names, router, statistics),
+      replacement(api, ctx, access, names, router, situation, statistics),
       inner(api, ctx, commands, table, situation, access, router, replacement),
       tracking(api),
       commands_(commands),
@@ -72,21 +72,19 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   client->brings_keys = false;
   client->reply_awaits_write = false;
   inner.outermost(id, call.asking, client->readonly);
-  if (client->own_transaction && client->own_exec)
-    end_own_transaction(*client);  // whatever EXEC was answered
+  if (std::exchange(client->own_exec, false)) end_own_transaction(*client);  // whatever EXEC was answered
   if (client->own_transaction) {
     client->aborted |= left_over == Order::queue;
     return specials_.in_own_transaction(*this, call);
   }
-  if (!command) return;
-  if (!table.policy.routes_by_slot && !by_own_name) return in_set(call);
-  if (passes_at_once(call)) return;
-  if (client->in_transaction && !in_server_transaction(api, *client))
-    client->end_transaction();  // it refused MULTI
+  if (!table.policy.routes_by_slot && !by_own_name) return command ? in_set(call) : void();
+  if (client->in_transaction && specials_.on_queued(*this, call)) return;
+  if (!command || passes_at_once(call)) return;
   if (is_treated(call)) return;
   const Command* part = command->container ? router.subcommand(*command, arguments) : command;
   if (!part) return;  // the server will say that there is no such subcommand
-  const Call whole{arguments, *part, *client, call.asking || client->transaction_asking};
+  const Call whole{arguments, *part, *client,
+                   call.asking || (client->in_transaction && client->transaction_asking)};
   part->has_keys() ? on_keys(whole) : on_keyless(whole);
 }
 
@@ -139,9 +137,7 @@ void Filter::translate_slot_flush(std::uint64_t id, const Arguments& arguments) 
   ClientInfo info;
   if (!slot || api.GetClientInfoById(&info, id) != api_ok || (info.flags & client_flag_multi) != 0) return;
   const auto keys = hooks.keys_of_slot(static_cast<core::Slot>(*slot));
-  for (int position = arguments.count - 1; position > 0; --position)
-    api.CommandFilterArgDelete(arguments.filter, position);
-  api.CommandFilterArgReplace(arguments.filter, 0, api.make(api.names.of(keys.empty() ? "ping" : "unlink")));
+  arguments.replace_with(api.names.of(keys.empty() ? "ping" : "unlink"));
   int position = 0;
   for (const auto& key : keys) api.CommandFilterArgInsert(arguments.filter, ++position, api.make(key));
 }
@@ -173,6 +169,10 @@ void Filter::runs_now(std::uint64_t client, Instant owned_at, bool asking) {
 
 Instant Filter::time_for(const Command& command) {
   return command.script ? runtime::instant_now() : fence.about_now(table);
+}
+
+Instant Filter::time_for(const CommandQueue& queue) {
+  return queue.runs_long ? runtime::instant_now() : fence.about_now(table);
 }
 
 // Like GETSET, it replies before it writes.
@@ -227,28 +227,32 @@ bool Filter::is_treated(const Call& call) {
 void Filter::on_keys(const Call& call) {
   const Command& command = call.command;
   ClientState& client = call.client;
-  const Router::KeySlots keys = router.slots_of(command, call.arguments);
+  const KeySlots keys = router.slots_of(command, call.arguments);
   if (keys.slot == ClientState::no_slot) return on_keyless(call);
   if (client.in_transaction && command.no_multi) return;  // the server refuses it
   const Instant now = time_for(command);
   if (client.in_transaction && !inner.user_script_runs() &&
-      watches.drops(call, static_cast<core::Slot>(keys.slot), now))
-    return;
+      watches.is_interrupted(client, command.write, now))
+    return call.arguments.replace_with(api.names.of("ping"));  // A replica would refuse the command itself.
   Verdict verdict = router.judge_keys(call, keys, now);
+  // That a key has moved is not told while a replica may still have it: after a failover it would be read here again.
+  if (verdict.decision == Decision::ask && confirms(client) && !client.in_transaction &&
+      !cannot_wait(client) && !hooks.lets_through(static_cast<core::Slot>(keys.slot), false)) {
+    if (command.special == Special::watch) return on_watch(call, true);
+    if (command.blocking && on_blocking(call, keys.slot, true)) return;
+    return replacement.order(call, Order::hold,
+                             checks_of_late(command, router.checks_of(command, call.arguments)));
+  }
   const bool is_changing_hands = verdict.decision == Decision::hold;
   // Only the server can do it, and EXEC, or the slot's leaving, is judged anew.
   const bool binds = command.special == Special::watch || (command.pubsub && command.noscript);
   if (binds && is_changing_hands) verdict = {};
   const bool held = verdict.decision == Decision::hold;
   if (held && command.blocking && on_blocking(call, keys.slot, held)) return;
-  // That a key has moved is not told while a replica may still have it: after a failover it would be read here again.
-  if (verdict.decision == Decision::ask && confirms(client) && !client.in_transaction &&
-      !cannot_wait(client) && !hooks.lets_through(static_cast<core::Slot>(keys.slot), false)) {
-    if (command.blocking && on_blocking(call, keys.slot, true)) return;
-    return replacement.order(call, Order::hold,
-                             checks_of_late(command, router.checks_of(command, call.arguments)));
-  }
   if (verdict.decision != Decision::serve) return stop(call, verdict);
+  // An EXEC that the module can only abort would not name the cause.
+  if (client.in_transaction && !situation.server_transactions && queues.of(client.id).several_slots)
+    return replacement.refuse(call, Router::crossslot_text);
   if (const auto text = router.refusal_of(command, call.arguments); !text.empty())
     return replacement.fail(call, text);
   if (command.special == Special::publish)
@@ -258,27 +262,19 @@ void Filter::on_keys(const Call& call) {
   else if (!binds && (awaits_replicas(call, keys.slot) || puts_off(call, keys.slot)))
     return;
   if (command.pubsub) note_subscription(call);
-  if (client.in_transaction) {
-    client.transaction_slot = keys.slot;
-    client.transaction_writes |=
-        router.query_of(call, static_cast<core::Slot>(keys.slot), command.write).write;
-    if (command.script)
-      client.transaction_several_slots |= router.traits_of(command, call.arguments).several_slots;
-    return;  // nothing runs before EXEC
-  }
-  if (command.special == Special::watch)
-    on_watch(call, static_cast<core::Slot>(keys.slot), is_changing_hands);
+  if (client.in_transaction) return;  // nothing runs before EXEC
+  if (command.special == Special::watch) on_watch(call, is_changing_hands);
   inner.let_through(now);
   fence.served(table);
   if (command.script) inner.script_begins(command, call.arguments, keys.slot);
   if (command.blocking) on_blocking(call, keys.slot, held);
 }
 
-void Filter::on_watch(const Call& call, core::Slot slot, bool is_held) {
+void Filter::on_watch(const Call& call, bool is_held) {
   if (foresee(call) == Access::Verdict::refused) return;
-  call.client.watching = true;
+  watches.on_watch(call, situation.server_transactions && confirms(call.client));
   // A replica serves the WATCH of a READONLY client each time, so starting again would never lead that client to the primary.
-  situation.native_replica && !is_held ? watches.forget(call.client.id) : watches.on_watch(call, slot);
+  if (situation.native_replica && !is_held) watches.forget(call.client.id);
 }
 
 void Filter::on_keyless(const Call& call) {
@@ -298,12 +294,7 @@ void Filter::on_keyless(const Call& call) {
     if (publishes) return on_publish(call);
     return void(command.script && puts_off(call, ClientState::no_slot));
   }
-  if (client.in_transaction) {
-    if (publishes) on_publish(call);
-    client.transaction_writes = true;
-    client.transaction_flushes |= command.may_flush();
-    return;
-  }
+  if (client.in_transaction) return publishes ? on_publish(call) : void();
   const Instant now = time_for(command);
   const Verdict verdict = router.judge_keyless(call, now);
   if (verdict.decision != Decision::serve) return stop(call, verdict);
@@ -324,7 +315,6 @@ bool Filter::cannot_wait(const ClientState& client) const {
 void Filter::stop(const Call& call, const Verdict& verdict) {
   if (verdict.decision != Decision::hold) return replacement.refuse(call, verdict.text);
   ++counters.held;
-  call.client.end_transaction();
   // CLIENT PAUSE can have them wait: for a moment it holds all writes of this node, as the server itself does in
   // cluster mode whenever something is handed over. Not those of a slow script, which end the server then; during one
   // it refuses this command anyway.
@@ -416,7 +406,9 @@ void Filter::on_publish(const Call& call) {
   const bool now = !call.client.in_transaction &&
                    replacement.rights_for_now(call) == Access::Verdict::allowed &&
                    hooks.published(words_.data(), call.command.has_keys());
-  if (!now) replacement.order(call, Order::act, call.command.checks);
+  // MONITOR would show the order's name if the server runs it in a transaction.
+  const unsigned quiet = call.client.in_transaction ? Checks::quiet : 0U;
+  if (!now) replacement.order(call, Order::act, call.command.checks | quiet);
 }
 
 void Filter::note_subscription(const Call& call) {

@@ -39,8 +39,7 @@ class Filter {
     // It may run at once, though its reply is to say what no failover can lose.
     std::function<bool(core::Slot, bool write)> lets_through;
     std::function<void(std::uint64_t client, std::string_view what, std::string_view value)> follower_says;
-    std::function<void(std::uint64_t client)> forget_transaction;  // nothing of it will run
-    std::function<bool(std::string_view)> arrives;                 // this key
+    std::function<bool(std::string_view)> arrives;  // this key
     std::function<bool()> is_handing_over;  // before a shutdown, of which the server knows nothing yet
     std::function<void()> script_may_begin;
     std::function<std::vector<std::string>(core::Slot)> keys_of_slot;
@@ -88,6 +87,8 @@ class Filter {
   void announce_script() const {
     if (situation.script_silence != Duration{}) hooks.script_may_begin();
   }
+  Instant time_for(const Command& command);
+  Instant time_for(const CommandQueue& queue);
   bool is_paused() const { return api.writes_are_paused(); }
   // Whether it is answered when no failover can lose what it is told (confirmations.hpp). Asked when its command runs:
   // who was held by a replica may be answered by a primary.
@@ -104,7 +105,12 @@ class Filter {
   void hang_up(const ClientState& client) { fence.close(list_client(api, ctx, client.id)); }
   void end_own_transaction(ClientState& client) {
     client.end_own_transaction();
-    hooks.forget_transaction(client.id);
+    Watches::end(client);
+    queues.release(queues.of(client.id));
+  }
+  void end_server_transaction(ClientState& client) {
+    client.end_transaction();
+    queues.release(queues.of(client.id));
   }
   // Since 8.1 a module cannot have connections with subscriptions wait.
   bool cannot_wait(const ClientState& client) const;
@@ -115,6 +121,7 @@ class Filter {
     subscribers.forget(client);
     tracking.forget(client);
     watches.forget(client);
+    queues.forget(client);
   }
 
   // Its parts, which the commands that are treated specially use as well (special_commands.hpp).
@@ -133,6 +140,7 @@ class Filter {
   ShardSubscribers subscribers;
   StepDown step_down{api, ctx, table, fence};
   Watches watches{api, ctx, table, router};
+  CommandQueues queues{api};
   Counters counters;
   std::set<std::uint64_t> put_off;  // clients whose command CLIENT PAUSE may still hold in the server
   bool somebody_may_wait = false;   // false: no client has a waiting_slot
@@ -154,11 +162,10 @@ class Filter {
   void translate_slot_flush(std::uint64_t id, const Arguments& arguments);
   void on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments);
   bool is_stream(std::uint64_t id);
-  Instant time_for(const Command& command);
   bool passes_at_once(const Call& call);
   bool is_treated(const Call& call);  // true: nothing is left to do
   void on_keys(const Call& call);
-  void on_watch(const Call& call, core::Slot slot, bool is_held);
+  void on_watch(const Call& call, bool is_held);
   void on_keyless(const Call& call);
   void stop(const Call& call, const Verdict& verdict);  // it waits, or it is an error
   bool awaits_replicas(const Call& call, std::int32_t slot);

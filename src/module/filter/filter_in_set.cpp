@@ -38,10 +38,12 @@ void Filter::on_data_in_set(const Call& call) {
   const Command& command = call.command;
   ClientState& client = call.client;
   const bool writes = command.write || command.may_write;
-  client.watching |= command.special == Special::watch;
+  const bool is_watch = command.special == Special::watch;
   if (client.in_transaction) {
-    client.transaction_slot = 0;
+    client.transaction_uses_data = true;
     client.transaction_writes |= writes;
+  } else if (is_watch) {
+    on_watch(call, false);
   }
   const Instant now = time_for(command);
   if (core::leads_set(table, now) && !table.writes_held && !confirms(client)) return let_into_set(call, now);
@@ -50,8 +52,7 @@ void Filter::on_data_in_set(const Call& call) {
   if (client.in_transaction && !in_server_transaction(api, client)) client.end_transaction();
   const Verdict verdict = router.judge(call);
   // Only the server can watch, and EXEC is judged anew.
-  if (verdict.decision == Decision::hold && (client.in_transaction || command.special == Special::watch))
-    return;
+  if (verdict.decision == Decision::hold && (client.in_transaction || is_watch)) return;
   if (verdict.decision != Decision::serve) return stop_in_set(call, verdict);
   if (situation.native_replica) {
     if (writes && step_down.is_recent(now)) step_down.part_with(client.id);
@@ -59,7 +60,7 @@ void Filter::on_data_in_set(const Call& call) {
     return;
   }
   if ((!situation.deaf && passes_at_once(call)) ||
-      (!command.pubsub && awaits_replicas(call, ClientState::no_slot)))
+      (!command.pubsub && !is_watch && awaits_replicas(call, ClientState::no_slot)))
     return;
   let_into_set(call, now);
 }

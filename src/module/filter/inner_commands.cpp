@@ -87,7 +87,7 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   if (!actual->has_keys()) return;
   if (situation_.native_replica && actual->write && user_script_runs() && !keys_first)
     return;  // the server refuses it
-  const Router::KeySlots keys = router_.slots_of(*actual, arguments);
+  const KeySlots keys = router_.slots_of(*actual, arguments);
   if (keys.slot == ClientState::no_slot) return;
   if (keys.cross && user_script_runs()) {
     return error(keys_first ? foreign_key

@@ -82,9 +82,8 @@ void Replacement::order(const Call& call, Order order, unsigned checks) {
 
 // Which the server knows, and refuses. It looks the command up anew when the first word is another one.
 void Replacement::ask_for_info(const Arguments& arguments) {
-  for (int i = arguments.count - 1; i > 1; --i) api_.CommandFilterArgDelete(arguments.filter, i);
-  api_.CommandFilterArgReplace(arguments.filter, 1, api_.make("info"));
-  api_.CommandFilterArgReplace(arguments.filter, 0, api_.make(api_.names.of("cluster")));
+  arguments.replace_with(api_.names.of("cluster"));
+  api_.CommandFilterArgInsert(arguments.filter, 1, api_.make("info"));
 }
 
 void Replacement::inner_order(const Arguments& arguments, unsigned checks) {
@@ -107,8 +106,8 @@ void Replacement::say(const Arguments& arguments, std::string_view text, unsigne
   put(arguments, text, names_.with(checks | Checks::quiet));
 }
 
-// In a transaction of the server's an error command would be queued, and EXEC would run the rest: there it is
-// an unknown command that is called like the error.
+// The server would queue an error that is sent in its transaction, and run the rest at EXEC. So the module takes that transaction
+// over. If it cannot, the command becomes an unknown one that is named after the error.
 void Replacement::refuse(const Call& call, std::string_view text, bool to_all) {
   if (tell_subscriber(call, text)) return;
   remember(call);
@@ -117,13 +116,15 @@ void Replacement::refuse(const Call& call, std::string_view text, bool to_all) {
   const auto rights = allowed ? Access::Verdict::allowed : rights_to(call);
   if (rights == Access::Verdict::refused) return;
   statistics_.rejected(call.command.name);
-  if (call.client.in_transaction) {
+  if (situation_.server_transactions && in_server_transaction(api_, call.client)) {
+    take_over_transaction(call.client);
+    call.client.aborted = true;
+  } else if (call.client.in_transaction) {
     const std::size_t space = std::min(text.find(' '), text.size() - 1);
     api_.CommandFilterArgInsert(call.arguments.filter, 1, api_.make(text.substr(space + 1)));
     api_.CommandFilterArgReplace(call.arguments.filter, 0, api_.make(text.substr(0, space)));
     return;
   }
-  call.client.end_transaction();
   put(call.arguments, text, name_for(call, rights, error_checks));
 }
 

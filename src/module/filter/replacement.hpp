@@ -16,8 +16,14 @@ namespace vswim::module {
 class Replacement {
  public:
   Replacement(const Api& api, Ctx* ctx, Access& access, const OrderNames& names, Router& router,
-              CommandStatistics& statistics)
-      : api_(api), ctx_(ctx), access_(access), names_(names), router_(router), statistics_(statistics) {}
+              const Situation& situation, CommandStatistics& statistics)
+      : api_(api),
+        ctx_(ctx),
+        access_(access),
+        names_(names),
+        router_(router),
+        situation_(situation),
+        statistics_(statistics) {}
 
   Access::Verdict rights_to(const Call& call);
   // Enough where the server asks once more, when what the command is about runs.
@@ -48,6 +54,7 @@ class Replacement {
   Access& access_;
   const OrderNames& names_;
   Router& router_;
+  const Situation& situation_;
   CommandStatistics& statistics_;
   std::vector<String*> words_;  // reused
 };

@@ -1,6 +1,5 @@
 #include "module/filter/router.hpp"
 
-#include <span>
 #include <string>
 #include <utility>
 
@@ -40,7 +39,7 @@ void Router::visit_keys_by_server(const Arguments& arguments, Visit visit) {
   if (flags) api_.Free(flags);
 }
 
-Router::KeySlots Router::slots_of(const Command& command, const Arguments& arguments) {
+KeySlots Router::slots_of(const Command& command, const Arguments& arguments) {
   KeySlots found;
   if (!command.has_keys() || !table_.policy.routes_by_slot) return found;
   const auto add = [&](int i) {
@@ -54,17 +53,6 @@ Router::KeySlots Router::slots_of(const Command& command, const Arguments& argum
   return found;
 }
 
-std::vector<String*> Router::keys_of(const Command& command, const Arguments& arguments) {
-  std::vector<String*> names;
-  if (command.pubsub || command.names_no_key || !command.has_keys()) return names;
-  const auto add = [&](int i) { names.push_back(arguments.at(i)); };
-  if (!visit_keys(command, arguments, add)) {
-    names.clear();
-    visit_keys_by_server(arguments, add);
-  }
-  return names;
-}
-
 void Router::count_key(KeysHereCounter& counter, String* name) {
   const std::string_view text = api_.text(name);
   counter.add(name, arrives_(text));
@@ -72,7 +60,14 @@ void Router::count_key(KeysHereCounter& counter, String* name) {
 }
 
 void Router::count_keys(KeysHereCounter& counter, const Command& command, const Arguments& arguments) {
-  for (String* name : keys_of(command, arguments)) count_key(counter, name);
+  if (command.pubsub || command.names_no_key || !command.has_keys()) return;
+  std::vector<String*> names;
+  const auto add = [&](int i) { names.push_back(arguments.at(i)); };
+  if (!visit_keys(command, arguments, add)) {
+    names.clear();
+    visit_keys_by_server(arguments, add);
+  }
+  for (String* name : names) count_key(counter, name);
 }
 
 // A list or a sorted set that exists is not empty.
@@ -99,25 +94,26 @@ void Router::note_silent(const Command& command, const Arguments& arguments, cor
 
 // ---- whose they are ----
 
-core::RouteQuery Router::query_of(const Call& call, core::Slot slot, bool write) {
+core::RouteQuery Router::query_of(const ClientState& client, core::Slot slot, bool write, bool asking) const {
   core::RouteQuery query;
   query.slot = slot;
-  // What only may write is served to READONLY clients of a replica: the server refuses its writes there
-  // itself.
-  const bool reads_of_replica = call.client.readonly && situation_.native_replica;
-  query.write = write || (call.command.may_write && !reads_of_replica);
-  if (call.command.script && reads_of_replica) {
-    const ScriptTraits traits = traits_of(call.command, call.arguments);
-    query.write |= traits.declares && !traits.no_writes;
-  }
-  query.readonly_client = call.client.readonly;
-  query.asking = call.asking;
+  query.write = write;
+  query.readonly_client = client.readonly;
+  query.asking = asking;
   query.allow_reads_when_down = situation_.allow_reads_when_down;
   return query;
 }
 
 core::RouteQuery Router::query_on(const Call& call, core::Slot slot) {
-  core::RouteQuery query = query_of(call, slot, call.command.write);
+  // What only may write is served to READONLY clients of a replica: the server refuses its writes there
+  // itself.
+  const bool reads_of_replica = call.client.readonly && situation_.native_replica;
+  const bool write = call.command.write || (call.command.may_write && !reads_of_replica);
+  core::RouteQuery query = query_of(call.client, slot, write, call.asking);
+  if (call.command.script && reads_of_replica) {
+    const ScriptTraits traits = traits_of(call.command, call.arguments);
+    query.write |= traits.declares && !traits.no_writes;
+  }
   if (call.command.special == Special::import_keys && table_.mode[slot] == core::SlotMode::importing)
     query.asking = true;
   if (!call.command.pubsub) return query;
@@ -143,12 +139,14 @@ Decision Router::decide(const core::RouteQuery& query, const Command& command, c
   return decide_by_keys(query, counter.found(), now);
 }
 
-Decision Router::decide(const core::RouteQuery& query, const std::vector<std::string>& keys, Instant now) {
+Decision Router::decide_watched(const ClientState& client, std::string_view key, bool write, bool asking,
+                                Instant now) {
+  const auto query = query_of(client, core::key_slot(key), write, asking);
   if (!core::keys_matter(table_, query.slot)) return core::decide(table_, query, now);
-  Strings names(api_);
-  for (const auto& key : keys) names.add(key);
+  Strings name(api_);
+  name.add(key);
   KeysHereCounter counter(api_, ctx_, false);
-  for (String* name : std::span(names.data(), names.size())) count_key(counter, name);
+  count_key(counter, *name.data());
   return decide_by_keys(query, counter.found(), now);
 }
 
@@ -232,22 +230,18 @@ Verdict Router::judge(const Call& call, KeySlots keys, Instant now) {
   return keys.slot == ClientState::no_slot ? judge_keyless(call, now) : judge_keys(call, keys, now);
 }
 
-// The server's order: nobody serves the first key's slot, then several slots, then whose the slot is. A
-// transaction over two slots is refused early, once both are found to be ours.
+// The server's order: nobody serves the first key's slot, then several slots, then whose the slot is.
 Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
   const ClientState& client = call.client;
   const auto slot = static_cast<core::Slot>(keys.slot);
-  const bool other_slot = client.in_transaction && client.transaction_slot != ClientState::no_slot &&
-                          client.transaction_slot != keys.slot;
-  if (!keys.cross && !other_slot && !situation_.exporting && core::serves_as_ever(table_, slot, now))
-    return {};
+  if (!keys.cross && !situation_.exporting && core::serves_as_ever(table_, slot, now)) return {};
   const core::RouteQuery query = query_on(call, slot);
   // The server looks at a command in the filter that its client does not have yet: CLIENT NO-TOUCH would not
   // hold for what is looked up there.
   const bool look = !call.arguments.filter || !client.no_touch;
   // Since 9.0 the keys of a transaction are looked for when EXEC comes.
-  const bool later =
-      call.arguments.filter && client.own_transaction && api_.GetServerVersion() >= several_databases;
+  const bool is_queued = client.own_transaction || (client.in_transaction && situation_.server_transactions);
+  const bool later = call.arguments.filter && is_queued && api_.GetServerVersion() >= several_databases;
   Decision decision = Decision::crossslot;
   const bool nobodys =
       table_.owner[slot] == core::RoutingTable::unowned && table_.outside_of(slot) == nullptr;
@@ -255,7 +249,6 @@ Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
     decision = later ? core::decide_open(table_, query, {}, now)
                      : decide(query, call.command, call.arguments, now, look);
   }
-  if (decision == Decision::serve && other_slot) decision = Decision::crossslot;
   if (decision == Decision::hold && client.in_transaction) return {};  // nothing runs before EXEC
   if (decision == Decision::serve && situation_.exporting) note_silent(call.command, call.arguments, slot);
   if (decision == Decision::serve) return {};
@@ -275,22 +268,37 @@ Verdict Router::judge_keyless(const Call& call, Instant now) {
   return {Decision::clusterdown, "CLUSTERDOWN The cluster is down"};
 }
 
-Verdict Router::judge_together(core::Slot slot, const std::vector<WholeCommand>& commands,
-                               const ClientState& client, bool asking) {
-  if (!core::keys_matter(table_, slot)) return {};
+Verdict Router::judge(CommandQueue& queue, ClientState& client, bool asking, Instant now) {
+  const bool one_slot = queue.slot != ClientState::no_slot && !queue.several_slots && !queue.keyless_writes;
+  if (one_slot && !situation_.exporting &&
+      core::serves_as_ever(table_, static_cast<core::Slot>(queue.slot), now))
+    return {};
+  if (queue.several_slots) return {Decision::crossslot, crossslot_text};
+  if (Verdict verdict = judge_together(queue, client, asking); verdict.decision != Decision::serve)
+    return verdict;
+  for (const auto& entry : queue.commands) {
+    if (entry.command == nullptr) continue;
+    const Arguments arguments = queue.arguments_of(api_, entry);
+    Verdict verdict = judge({arguments, *entry.command, client, asking});
+    if (verdict.decision != Decision::serve) return verdict;
+  }
+  return {};
+}
+
+// While a slot moves key by key, a transaction counts as one command with all of its keys.
+Verdict Router::judge_together(CommandQueue& queue, const ClientState& client, bool asking) {
+  const auto slot = static_cast<core::Slot>(queue.slot);
+  if (queue.slot == ClientState::no_slot || !core::keys_matter(table_, slot)) return {};
   const Instant now = runtime::instant_now();
-  core::RouteQuery query;
-  query.slot = slot;
-  query.asking = asking;
-  query.readonly_client = client.readonly;
-  query.allow_reads_when_down = situation_.allow_reads_when_down;
+  core::RouteQuery query = query_of(client, slot, false, asking);
   KeysHereCounter counter(api_, ctx_, false);
   bool leaves = false;
-  for (const auto& whole : commands) {
-    const Arguments arguments{api_, nullptr, whole.count, whole.words};
-    query.write |= whole.command->write;
-    leaves |= leaves_database(*whole.command, arguments);
-    count_keys(counter, *whole.command, arguments);
+  for (const auto& entry : queue.commands) {
+    if (entry.command == nullptr) continue;
+    const Arguments arguments = queue.arguments_of(api_, entry);
+    query.write |= entry.command->write;
+    leaves |= leaves_database(*entry.command, arguments);
+    count_keys(counter, *entry.command, arguments);
   }
   const auto decision = leaves ? Decision::tryagain : decide_by_keys(query, counter.found(), now);
   if (decision == Decision::hold) return {decision, held_text};
@@ -318,9 +326,7 @@ std::string Router::text_of(const core::RouteQuery& query, Decision decision, In
       const auto [tls, ipv6] = connection_of(api_, client);
       return core::moved_text(table_, query.slot, tls, ipv6);
     }
-    case Decision::crossslot:
-      ++counters_.crossslot;
-      return "CROSSSLOT Keys in request don't hash to the same slot";
+    case Decision::crossslot: ++counters_.crossslot; return crossslot_text;
     case Decision::tryagain: return "TRYAGAIN Multiple keys request during rehashing of slot";
     case Decision::ask: {
       const auto [tls, ipv6] = connection_of(api_, client);

@@ -10,6 +10,7 @@
 
 #include "core/routing/routing_table.hpp"
 #include "module/filter/call.hpp"
+#include "module/filter/command_queue.hpp"
 #include "module/filter/fence.hpp"
 #include "module/filter/script_flags.hpp"
 #include "module/filter/special_command.hpp"
@@ -26,6 +27,8 @@ struct Situation {              // kept up to date by the host
   bool counting_usage = false;  // of slots: somebody looks at a client before each of its commands
   bool exporting = false;       // slots are being copied to another shard
   bool confirms = false;        // whoever has not chosen is answered when no failover can lose it
+  bool server_transactions =
+      false;  // The server runs MULTI, and the module can end it (server_transaction.hpp).
   // A script may keep the main thread silent for this long, which would pass for a hang. Zero if it would not.
   Duration script_silence{};
   std::string debug, modules;  // enable-debug-command, enable-module-command: yes, local or no
@@ -40,12 +43,9 @@ class Router {
  public:
   // Of Decision::hold, where a command cannot wait.
   static constexpr const char* held_text = "TRYAGAIN The slot or its primary is being handed over";
+  static constexpr const char* crossslot_text = "CROSSSLOT Keys in request don't hash to the same slot";
   struct Counters {
     std::uint64_t moved = 0, clusterdown = 0, crossslot = 0, refused = 0;
-  };
-  struct KeySlots {
-    std::int32_t slot = ClientState::no_slot;
-    bool cross = false;
   };
 
   // `silently_changed` hears of keys that a command may change without a notification. `arrives`: whether a key is a copy
@@ -76,15 +76,11 @@ class Router {
   bool holds(const Call& call);
   // Of a client that waits in the server, for keys of its waiting_slot: an error, or it may wait on.
   Verdict judge_waiting(const ClientState& client);
-  struct WholeCommand {
-    const Command* command;
-    String** words;
-    int count;
-  };
-  // Of a transaction whose keys are in this slot: where they are matters while the slot is being moved, and it
-  // is one command in this.
-  Verdict judge_together(core::Slot slot, const std::vector<WholeCommand>& commands,
-                         const ClientState& client, bool asking);
+  // Judges the commands of a transaction at its EXEC.
+  Verdict judge(CommandQueue& queue, ClientState& client, bool asking, Instant now);
+  // Decides for a read or a write of a key that the client watches.
+  core::Decision decide_watched(const ClientState& client, std::string_view key, bool write, bool asking,
+                                Instant now);
   // What no member of a cluster may run, whatever its keys (SELECT 1, REPLICAOF): the error, or empty.
   std::string refusal_of(const Command& command, const Arguments& arguments);
 
@@ -92,12 +88,9 @@ class Router {
   bool is_answered_here(const Command& command, const Arguments& arguments);
 
   KeySlots slots_of(const Command& command, const Arguments& arguments);
-  core::RouteQuery query_of(const Call& call, core::Slot slot, bool write);
   // `look`: false while the keys cannot be looked up, which holds what depends on them.
   core::Decision decide(const core::RouteQuery& query, const Command& command, const Arguments& arguments,
                         Instant now, bool look = true);
-  core::Decision decide(const core::RouteQuery& query, const std::vector<std::string>& keys, Instant now);
-  std::vector<String*> keys_of(const Command& command, const Arguments& arguments);
   bool finds_a_key(const Command& command, const Arguments& arguments);
   void note_silent(const Command& command, const Arguments& arguments, core::Slot slot);
 
@@ -112,6 +105,8 @@ class Router {
 
  private:
   Verdict judge_in_set(const Call& call, Instant now);
+  Verdict judge_together(CommandQueue& queue, const ClientState& client, bool asking);
+  core::RouteQuery query_of(const ClientState& client, core::Slot slot, bool write, bool asking) const;
   core::RouteQuery query_on(const Call& call, core::Slot slot);
   template <class Visit>
   void visit_keys_by_server(const Arguments& arguments, Visit visit);

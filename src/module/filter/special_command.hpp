@@ -37,6 +37,8 @@ struct SpecialCommands {
   const SpecialCommand& (*find)(Special kind, bool in_set);
   // Takes every command of a client whose transaction this module runs.
   void (*in_own_transaction)(Filter& filter, const Call& call);
+  // Sees every command after a MULTI that the server was sent. Returns true if nothing is left to do.
+  bool (*on_queued)(Filter& filter, const Call& call);
 };
 
 }  // namespace vswim::module

@@ -2,97 +2,83 @@
 
 #include "core/routing/open_slots.hpp"
 #include "module/server_api/client_list.hpp"
+#include "module/server_api/databases.hpp"
 
 namespace vswim::module {
 
 using core::Decision;
-
-namespace {
-
-constexpr std::size_t most_bytes_of_keys = 1 << 20;  // for one transaction
-
-}  // namespace
 
 Watches::Watch* Watches::find(const ClientState& client) {
   const auto found = client.watching ? watches_.find(client.id) : watches_.end();
   return found == watches_.end() ? nullptr : &found->second;
 }
 
-void Watches::on_watch(const Call& call, core::Slot slot) {
-  Watch& watch = watches_[call.client.id];
+void Watches::on_watch(const Call& call, bool keeps_all_keys) {
+  const auto [entry, is_new] = watches_.try_emplace(call.client.id);
+  Watch& watch = entry->second;
+  if (!std::exchange(call.client.watching, true)) {
+    watch.keys.clear();
+    watch.has_failed = watch.lacks_keys = false;
+  } else if (is_new) {
+    watch.lacks_keys = true;
+  }
   watch.key = call.arguments[1];
-  watch.slot = slot;
+  watch.slot = core::key_slot(watch.key);
   watch.asking = call.asking;
+  watch.lacks_keys |= !keeps_all_keys;
+  if (watch.lacks_keys) return;
+  const int database = table_.policy.has_all_databases ? database_of(api_, call.client.id) : 0;
+  for (int i = 1; i < call.arguments.count; ++i) watch.keys.emplace(database, call.arguments[i]);
 }
 
-void Watches::on_multi(const ClientState& client) {
-  if (Watch* watch = find(client)) watch->transaction = {};
-}
-
-// When a key is looked up for a client with CLIENT NO-TOUCH, the server reads that client's command, which is not set yet.
-bool Watches::can_look_for_keys(const ClientState& client, core::Slot slot) const {
-  return !client.no_touch || !core::keys_matter(table_, slot);
-}
-
-bool Watches::is_interrupted(const Watch& watch, const Call& call, bool write, Instant now) {
-  if (core::serves_as_ever(table_, watch.slot, now) || !can_look_for_keys(call.client, watch.slot))
-    return false;
-  auto query = router_.query_of(call, watch.slot, write);
-  query.asking = watch.asking;
-  const Decision decision = router_.decide(query, {watch.key}, now);
-  return decision != Decision::serve && decision != Decision::clusterdown;
+bool Watches::is_interrupted(const ClientState& client, bool write, Instant now) {
+  const Watch* watch = find(client);
+  if (watch == nullptr) return false;
+  if (watch->has_failed) return true;
+  if (!table_.policy.routes_by_slot || core::serves_as_ever(table_, watch->slot, now)) return false;
+  // When a key is looked up for a client with CLIENT NO-TOUCH, the server reads that client's command, which is not set yet.
+  if (client.no_touch && core::keys_matter(table_, watch->slot)) return false;
+  const Decision decision = router_.decide_watched(client, watch->key, write, watch->asking, now);
+  return decision != Decision::serve && decision != Decision::clusterdown && fail(client);
 }
 
 // The server may have refused the WATCH, and it ignores the signal if a watched key had already expired. So its word is needed.
-bool Watches::fail(Watch& watch, const ClientState& client) {
-  if (watch.transaction.has_failed) return true;
-  String* key = api_.make(watch.key);
-  api_.SignalModifiedKey(ctx_, key);
-  api_.FreeString(nullptr, key);
-  watch.transaction.has_failed = list_client(api_, ctx_, client.id).watch_has_failed;
-  return watch.transaction.has_failed;
-}
-
-void Watches::keep_keys(Transaction& transaction, const Call& call, core::Slot slot) {
-  if (!core::keys_matter(table_, slot)) return void(transaction.lacks_keys = true);
-  for (String* key : router_.keys_of(call.command, call.arguments)) {
-    transaction.bytes += api_.text(key).size() + sizeof(std::string);
-    if (transaction.bytes <= most_bytes_of_keys) transaction.keys.emplace_back(api_.text(key));
-  }
-}
-
-bool Watches::drops(const Call& call, core::Slot slot, Instant now) {
-  Watch* watch = find(call.client);
+bool Watches::fail(const ClientState& client) {
+  Watch* watch = find(client);
   if (watch == nullptr) return false;
-  const bool is_over = watch->transaction.has_failed || is_interrupted(*watch, call, call.command.write, now);
-  if (!is_over || !fail(*watch, call.client)) {
-    keep_keys(watch->transaction, call, slot);
-    return false;
-  }
-  for (int i = call.arguments.count - 1; i > 0; --i) api_.CommandFilterArgDelete(call.arguments.filter, i);
-  api_.CommandFilterArgReplace(call.arguments.filter, 0, api_.make(api_.names.of("ping")));
-  return true;
+  Strings key(api_);
+  key.add(watch->key);
+  api_.SignalModifiedKey(ctx_, *key.data());
+  watch->has_failed = list_client(api_, ctx_, client.id).watch_has_failed;
+  return watch->has_failed;
 }
 
-Decision Watches::decide_queued(const Call& exec, Instant now) {
-  const ClientState& client = exec.client;
-  auto query =
-      router_.query_of(exec, static_cast<core::Slot>(client.transaction_slot), client.transaction_writes);
-  query.asking = client.transaction_asking;
-  if (!core::keys_matter(table_, query.slot)) return core::decide(table_, query, now);
+bool Watches::knows_all_keys(const ClientState& client) {
   const Watch* watch = find(client);
-  if (watch == nullptr || !can_look_for_keys(client, query.slot) ||
-      watch->transaction.bytes > most_bytes_of_keys)
-    return Decision::tryagain;
-  return watch->transaction.lacks_keys ? Decision::hold : router_.decide(query, watch->transaction.keys, now);
+  return watch != nullptr && !watch->lacks_keys;
 }
 
-bool Watches::ends_with_nil(const Call& exec, Decision decision, Instant now) {
-  Watch* watch = find(exec.client);
-  if (watch == nullptr) return false;
-  const bool may_succeed_later = decision == Decision::hold || watch->transaction.has_failed ||
-                                 is_interrupted(*watch, exec, exec.client.transaction_writes, now);
-  return may_succeed_later && fail(*watch, exec.client);
+// The server notices that a watched key has expired only at its own EXEC, or when it deletes the key.
+void Watches::expire_keys(const Watch& watch) {
+  constexpr int quietly = open_key::read | open_key::no_touch | open_key::no_notify | open_key::no_stats;
+  for (const auto& [database, text] : watch.keys) {
+    Strings name(api_);
+    name.add(text);
+    api_.SelectDb(ctx_, database);
+    if (Key* key = api_.OpenKey(ctx_, *name.data(), quietly)) api_.CloseKey(key);
+  }
+  api_.SelectDb(ctx_, 0);
+}
+
+bool Watches::is_intact(const ClientState& client, bool write, Instant now) {
+  const Watch* watch = find(client);
+  if (watch == nullptr || is_interrupted(client, write, now)) return false;
+  expire_keys(*watch);
+  return !list_client(api_, ctx_, client.id).watch_has_failed;
+}
+
+void Watches::end(ClientState& client) {
+  if (std::exchange(client.watching, false)) discard_transaction(client.id);
 }
 
 }  // namespace vswim::module

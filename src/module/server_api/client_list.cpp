@@ -35,6 +35,8 @@ ListedClient parse_line(std::string_view line) {
       client.subscribed = value.find('P') != std::string_view::npos;
     } else if (name == "ssub") {
       client.shard_channels = leading_number<int>(value);
+    } else if (name == "multi") {
+      client.queued = leading_number<std::int64_t>(value);
     } else if (name == "db") {
       client.database = leading_number<int>(value);
     } else if (name == "resp") {

@@ -23,6 +23,7 @@ struct ListedClient {
   bool subscribed = false;
   bool keeps_memory = false;      // CLIENT NO-EVICT
   bool watch_has_failed = false;  // Its next EXEC runs nothing.
+  std::int64_t queued = -1;       // The number of commands in its MULTI, or -1 outside of one.
   int protocol = 0, database = 0;
   int shard_channels = 0;  // it is subscribed to
 

@@ -1,0 +1,121 @@
+#include "module/commands/own_transaction.hpp"
+
+#include <algorithm>
+#include <string>
+
+#include "module/clients/transactions.hpp"
+#include "module/commands/connection_commands.hpp"
+#include "module/commands/debug_command.hpp"
+#include "module/filter/cluster_forms.hpp"
+
+namespace vswim::module {
+
+using core::Decision;
+
+namespace {
+
+void exec(Filter& filter, const Call& call) {
+  ClientState& client = call.client;
+  client.own_exec = true;
+  const bool is_valid = call.arguments.count == 1 || parse_exec_conditions(call.arguments.words());
+  if (is_valid && filter.inner.user_script_runs()) return;  // the server is busy, and says so
+  const char* syntax_error = call.command.takes(call.arguments.count)
+                                 ? "invalid check condition syntax"
+                                 : "wrong number of arguments for 'exec' command";
+  const bool loading = !client.aborted && filter.situation.loading &&
+                       (filter.api.GetContextFlags(filter.ctx) & context_flag::loading) != 0;
+  const char* refusal = !is_valid ? syntax_error
+                        : loading ? "LOADING Valkey is loading the dataset in memory"
+                                  : nullptr;
+  if (!refusal && !client.aborted && filter.confirms(client) && filter.cannot_wait(client))
+    refusal = Filter::cannot_wait_text;
+  if (refusal) {
+    filter.end_own_transaction(client);
+    return filter.replacement.say(call.arguments, std::string(discarded_prefix) + refusal);
+  }
+  const unsigned writes = filter.queues.of(client.id).changes && !client.aborted ? Checks::may_replicate : 0U;
+  const Arguments name{filter.api, call.arguments.filter, 1};  // Older servers do not know conditions.
+  filter.replacement.order({name, call.command, client, call.asking}, Order::exec,
+                           Checks::loading | Checks::stale | writes);
+}
+
+// In the server's order: can it run in a transaction at all, whose slot is it. The server itself has said
+// already whether it exists and, behind the first of these, whether this user may.
+std::string refusal_to_queue(Filter& filter, const Call& call) {
+  const Command& command = call.command;
+  if (command.no_multi) return no_multi_text(filter.api, command);
+  if (!call.client.aborted && needs_users_connection(filter, command)) {
+    if (!filter.table.policy.routes_by_slot && !filter.confirms(call.client))
+      filter.hang_up(call.client);  // but for a hand-over it would run
+    std::string name = command.name;
+    std::replace(name.begin(), name.end(), '|', ' ');
+    return "ERR '" + name + "' concerns the connection and is not run inside of a transaction";
+  }
+  if (command.special == Special::cluster) {
+    if (auto text = cluster_refusal(call.arguments); !text.empty()) return text;
+  }
+  const KeySlots keys = filter.router.slots_of(command, call.arguments);
+  call.client.queued_slot = keys.slot;
+  call.client.queued_cross = keys.cross;
+  const Verdict verdict = filter.router.judge(call, keys, filter.fence.about_now(filter.table));
+  // EXEC waits, nothing runs before. Where replies wait for replicas it also says that keys have moved, once all of them
+  // have: of those that are here the other end may have a copy, when MIGRATE lost its connection.
+  const bool later = verdict.decision == Decision::hold ||
+                     (verdict.decision == Decision::ask && filter.confirms(call.client));
+  return later ? std::string{} : verdict.text;
+}
+
+void queue(Filter& filter, const Call& call) {
+  const Command* part = &call.command;
+  if (part->container && part->special != Special::cluster && call.arguments.count > 1)
+    part = filter.router.subcommand(*part, call.arguments);
+  if (!part || !is_enabled(filter, call)) {  // the server says so
+    call.client.aborted = true;
+    return;
+  }
+  const Call queued{call.arguments, *part, call.client, call.client.transaction_asking};
+  const bool ends_with_nil = call.client.watching && part->has_keys() && !part->no_multi &&
+                             !filter.inner.user_script_runs() &&
+                             filter.watches.is_interrupted(call.client, part->write, filter.time_for(*part));
+  const std::string text = ends_with_nil ? std::string() : refusal_to_queue(filter, queued);
+  // A replica would refuse a write, although EXEC waits until that replica is the primary, or runs nothing.
+  const unsigned spared = filter.table.arriving || ends_with_nil ? Checks::write | Checks::deny_oom : 0U;
+  text.empty()
+      ? filter.replacement.order(queued, Order::queue,
+                                 (filter.router.checks_of(*part, call.arguments) & ~spared) | Checks::quiet)
+      : filter.replacement.refuse(queued, text, part->no_multi);
+}
+
+}  // namespace
+
+bool needs_users_connection(const Filter& filter, const Command& command) {
+  if (command.plain) return false;
+  // Before 8.1 a server frees a client at once when a module's call kills it, and crashes if that client runs the transaction.
+  constexpr int frees_it_later = 0x00080100;
+  return belongs_to_connection(command.name) ||
+         (command.special == Special::select && filter.table.policy.has_all_databases) ||
+         (command.name == std::string_view("client|kill") && filter.api.GetServerVersion() < frees_it_later);
+}
+
+void begin_own_transaction(Filter& filter, const Call& call) {
+  if (call.caching && filter.foresee(call) == Access::Verdict::allowed &&
+      filter.tracking.begins_transaction(call.arguments.filter, call.client)) {
+    call.client.begin_own_transaction(call.asking);
+  } else {
+    filter.replacement.order(call, Order::multi, call.command.checks);
+  }
+}
+
+void in_own_transaction(Filter& filter, const Call& call) {
+  switch (call.command.special) {
+    case Special::exec: return exec(filter, call);
+    case Special::discard: return filter.replacement.order(call, Order::discard, call.command.checks);
+    case Special::quit: return;
+    case Special::reset:
+      if (call.arguments.count == 1) filter.end_own_transaction(call.client);
+      return void(before_reset(filter, call));
+    default: return queue(filter, call);
+  }
+}
+
+}  // namespace vswim::module
