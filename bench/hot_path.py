@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """What a command costs: CPU time of a server's main thread, in native cluster mode and with the module, side by side.
 
-usage: bench/hot_path.py [--server 8.0,9.1] [--module FILE]... [--rounds 5] [--only GET,SET,MSET,MULTI,BLPOP,PUBLISH,EVAL]
+usage: bench/hot_path.py [--server 8.0,9.1] [--module FILE]... [--rounds 5] [--only GET,SET,MSET,MULTI,...]
                          [--set] [--io-threads N] [--slow MICROSECONDS] [--waiting N] [--json FILE]
   --server     versions, one after another
   --module     the build to measure ($VSWIM_MODULE or build/release/libvalkey_swim.so); several are compared in one run and
@@ -17,7 +17,8 @@ usage: bench/hot_path.py [--server 8.0,9.1] [--module FILE]... [--rounds 5] [--o
 Each server is one primary with all slots. In every round all of them get the same load in turn, several times. It has 16
 connections, and in each turn of the server's event loop each of them sends one request or a pipeline of 16. One request is:
 MSET: 10 keys of one slot; MULTI: MULTI, SET, GET, EXEC; BLPOP: RPUSH, and BLPOP, which is served at once; PUBLISH: to nobody;
-EVAL: a script that reads its key. The table shows medians of the rounds, and of the ratios the lowest and the highest too.
+EVAL: a script that reads its key; WATCH: the MULTI request after a WATCH; SCRIPT: MULTI, that EVAL, EXEC.
+The table shows medians of the rounds, and of the ratios the lowest and the highest too.
 """
 import argparse
 import concurrent.futures
@@ -65,6 +66,8 @@ REQUESTS = {
         (["GET", key], QUEUED),
         (["EXEC"], b"*2\r\n" + OK + bulk(VALUE)),
     ],
+    "WATCH": lambda key: [(["WATCH", key], OK), *REQUESTS["MULTI"](key)],
+    "SCRIPT": lambda key: [(["MULTI"], OK), (REQUESTS["EVAL"](key)[0][0], QUEUED), (["EXEC"], b"*1\r\n" + bulk(VALUE))],
     "BLPOP": lambda key: [
         (["RPUSH", "list:" + key, VALUE], b":1\r\n"),
         (["BLPOP", "list:" + key, "0"], b"*2\r\n" + bulk("list:" + key) + bulk(VALUE)),

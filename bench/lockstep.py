@@ -31,6 +31,8 @@ def drive(connections, batches, turns, slow_s):
             connection.sendall(request)
         for connection, (_, reply) in zip(connections, batches):
             received = connection.recv(len(reply), socket.MSG_WAITALL)
+            while len(received) < len(reply) and reply.startswith(received) and (more := connection.recv(len(reply))):
+                received += more  # A transaction that waits is answered in a later turn.
             if received != reply:
                 raise AssertionError(f"{received[:200]!r} instead of {reply[:200]!r}")
 
