@@ -22,7 +22,7 @@ def pytest_addoption(parser):
     group = parser.getgroup("valkey-swim")
     group.addoption("--match", action="append", default=[], metavar="REGEX", help="run the tests whose names match")
     # Benchmarks share these options with the scripts, which therefore read the values themselves.
-    for name in ("seed", "rounds", "minutes", "writers", "events", "slots"):
+    for name in ("seed", "rounds", "minutes", "writers", "events", "slots", "failovers"):
         group.addoption(f"--{name}", type=int, help="see the comment at the top of the script")
 
 

@@ -1,26 +1,15 @@
 #!/usr/bin/python3
 """A loop around WATCH goes on through planned failovers and slot migrations: its EXEC runs or replies nil."""
-import concurrent.futures
-import sys
-import threading
-
 import pytest
 
-from expect import ROOT
 from harness import HOST, Client, Cluster, check, equal, main, wait_until
 from resp import slot_of
-from rounds import option
 from test_moving_keys import open_slot
-
-sys.path.insert(0, str(ROOT / "build/python-redis"))
-
-import redis  # noqa: E402
 
 pytestmark = [pytest.mark.module_only("a native cluster redirects instead of replying nil"), pytest.mark.also_on("8")]
 
 KEY, NEIGHBOUR, FOREIGN = "{b}watched", "{b}other", "{a}foreign"
 SLOT = slot_of(KEY)
-FAILOVERS = option("failovers", 6)
 
 
 @pytest.fixture
@@ -131,44 +120,6 @@ def test_nothing_runs_if_the_server_ignores_the_failure_of_a_watch(cluster):
     check(client.answers_within(30), "EXEC does not wait for the end of the pause")
     primary.call("CLIENT", "UNPAUSE")
     equal(primary.call("GET", NEIGHBOUR), "0", "the value")
-
-
-def count_up(port, key, stop, counts):
-    def increment(transaction):
-        value = int(transaction.get(key))
-        transaction.multi()
-        transaction.set(key, value + 1)
-
-    client = redis.RedisCluster(HOST, port)
-    while not stop.is_set():
-        client.transaction(increment, key)
-        counts[key] += 1
-
-
-def test_a_loop_in_redis_py_counts_through_failovers_and_a_migration(cluster):
-    old, other, new = cluster
-    stop, counts = threading.Event(), {KEY: 0, NEIGHBOUR: 0}
-
-    def wait_for_progress():
-        before = dict(counts)
-        wait_until(lambda: any(loop.done() for loop in loops) or all(counts[key] > before[key] + 5 for key in counts), "progress")
-
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        loops = [pool.submit(count_up, other.port, key, stop, counts) for key in counts]
-        try:
-            for _ in range(FAILOVERS):
-                wait_for_progress()
-                fail_over(old, new)
-                old, new = new, old
-                wait_until(lambda: new.replication()["master_link_status"] == "up", "the new replica has a link")
-            old.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", other.id())
-            wait_until(lambda: cluster.shard_of(SLOT)[0] is other, "the slot has moved")
-            wait_for_progress()
-        finally:
-            stop.set()
-    for loop in loops:
-        loop.result()
-    equal({key: int(other.call("GET", key)) for key in counts}, counts, "counters")
 
 
 if __name__ == "__main__":
