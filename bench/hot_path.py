@@ -2,7 +2,7 @@
 """What a command costs: CPU time of a server's main thread, in native cluster mode and with the module, side by side.
 
 usage: bench/hot_path.py [--server 8.0,9.1] [--module FILE]... [--rounds 5] [--only GET,SET,MSET,MULTI,...]
-                         [--set] [--io-threads N] [--slow MICROSECONDS] [--waiting N] [--json FILE]
+                         [--set] [--io-threads N] [--slow MICROSECONDS] [--waiting N] [--instructions] [--json FILE]
   --server     versions, one after another
   --module     the build to measure ($VSWIM_MODULE or build/release/libvalkey_swim.so); several are compared in one run and
                named after their folders
@@ -12,6 +12,8 @@ usage: bench/hot_path.py [--server 8.0,9.1] [--module FILE]... [--rounds 5] [--o
   --io-threads of each server; they share the other cores, and the table shows requests a second, too
   --slow       the load works so long on something else before each turn: shows how little its speed matters
   --waiting    instead of all that: the memory of each of N clients that wait in BLPOP, each for a list of its own
+  --instructions
+               instead of time: the instructions of the main thread, without the kernel's. It needs valgrind, and runs one round
   --json       all figures, into this file
 
 Each server is one primary with all slots. In every round all of them get the same load in turn, several times. It has 16
@@ -22,6 +24,7 @@ The table shows medians of the rounds, and of the ratios the lowest and the high
 """
 import argparse
 import concurrent.futures
+import contextlib
 import json
 import os
 import pathlib
@@ -33,6 +36,7 @@ import sys
 import time
 
 import builds
+import instructions
 import lockstep
 from failover import machine
 
@@ -47,6 +51,7 @@ KEYS = [f"key:{number}" for number in range(16)]  # one for each connection
 TURNS = {1: 300, 16: 100}  # of a slice, for each pipeline
 SLICES = 5  # of a round, for each server
 SETTLE_S = 3  # the server gives an idle client's buffers back after a moment
+START_S = 180  # for each step of a start, which is slow under valgrind
 VALUE = "v" * 16
 OK, QUEUED = b"+OK\r\n", b"+QUEUED\r\n"
 
@@ -106,29 +111,35 @@ options.add_argument("--only", type=commands, default=",".join(REQUESTS))
 options.add_argument("--set", action="store_true")
 options.add_argument("--io-threads", type=positive, default=1)
 options.add_argument("--slow", type=positive, default=0)
-options.add_argument("--waiting", type=positive)
+instead = options.add_mutually_exclusive_group()
+instead.add_argument("--waiting", type=positive)
+instead.add_argument("--instructions", action="store_true")
 options.add_argument("--json", type=argparse.FileType("w"))
 
 
 class Primaries:
-    """{name: server}, one of each kind, with all slots or, `slotless`, with none; they end with the block."""
+    """{name: server}, one of each kind, with all slots or, `slotless`, with none; they end with the block.
 
-    def __init__(self, version, kinds, config=None, slotless=False):
+    `inside` is a command that runs each server."""
+
+    def __init__(self, version, kinds, config=None, slotless=False, inside=()):
         self.version, self.kinds, self.config, self.slotless = version, kinds, config, slotless
+        self.inside = inside
 
     def __enter__(self):
         folder = new_folder()
         self.servers = {}
         for name, path in self.kinds.items():
             server = Server(folder, name, version=self.version, native=path is None, config=self.config)
-            server.module = path
+            server.module, server.inside = path, self.inside
             if self.slotless:
                 server.config |= {"cluster-enabled": "no", "swim.slots": "no"}
-            self.servers[name] = server.start()
+            self.servers[name] = server.start(limit_s=START_S)
             if path or not self.slotless:  # one server alone forms no set by itself
-                server.call("SWIM.CLUSTER" if self.slotless else "CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
+                with contextlib.closing(server.connect(START_S)) as client:
+                    client.call("SWIM.CLUSTER" if self.slotless else "CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
         for server in self.servers.values():
-            wait_until(lambda: all(server.ask("SET", key, VALUE) == "OK" for key in KEYS), f"{server} serves")
+            wait_until(lambda: all(server.ask("SET", key, VALUE) == "OK" for key in KEYS), f"{server} serves", START_S)
         return self.servers
 
     def __exit__(self, *_):
@@ -137,13 +148,18 @@ class Primaries:
             servers_of_this_test.remove(server)
 
 
-def requests_ns(load, primaries, name, pipeline, slow_s):
-    """{kind: nanoseconds of one request, of the main thread and by the clock}, the medians of the slices."""
+def batches_of(name, pipeline):
+    """For each connection, what it sends in one turn and what has to come back."""
     batches = []
     for key in KEYS:
         request, reply = zip(*REQUESTS[name](key))
         batches.append((b"".join(map(encode, request)) * pipeline, b"".join(reply) * pipeline))
-    turns = TURNS[pipeline]
+    return batches
+
+
+def requests_ns(load, primaries, name, pipeline, slow_s):
+    """{kind: nanoseconds of one request, of the main thread and by the clock}, the medians of the slices."""
+    batches, turns = batches_of(name, pipeline), TURNS[pipeline]
     spent = {kind: [] for kind in primaries}
     for number in range(SLICES):
         for kind in sorted(primaries, reverse=number % 2):
@@ -184,6 +200,30 @@ def show(rows, kinds):
         if row["io_threads"] > 1:
             line += "   requests/s: " + ", ".join(f"{row[kind]['requests_s']:,}" for kind in kinds)
         print(line)
+
+
+def measure_instructions(chosen, version, kinds):
+    """A row for each command and pipeline."""
+    primaries = Primaries(version, kinds, instructions.CONFIG, chosen.set, instructions.CALLGRIND)
+    with concurrent.futures.ProcessPoolExecutor(1) as load, primaries as started:
+        for name in chosen.only:
+            print(f"{version}: {name}", file=sys.stderr, flush=True)
+            for pipeline, turns in instructions.TURNS.items():
+                row = {"server": version, "command": name, "pipeline": pipeline}
+                for kind, server in started.items():
+                    arguments = server.address, server.pid, server.folder, batches_of(name, pipeline), turns
+                    count = load.submit(instructions.of_a_turn, *arguments).result() / (len(KEYS) * pipeline)
+                    row[kind] = {"instructions": round(count)}
+                    row[kind]["ratio"] = round(row[kind]["instructions"] / row["native"]["instructions"], 3)
+                yield row
+
+
+def show_instructions(rows, kinds):
+    print("\ninstructions of the main thread for one request, and how many times native that is")
+    print("server  command  pipeline" + "".join(f"{kind:>18}" for kind in kinds))
+    for row in rows:
+        cells = "".join(f"{row[kind]['instructions']:11}{row[kind]['ratio']:7.2f}" for kind in kinds)
+        print(f"{row['server']:8}{row['command']:9}{row['pipeline']:8}{cells}")
 
 
 def private_bytes(pid):
@@ -231,10 +271,16 @@ def main():
     kinds = builds.named(chosen.module, options)
     if chosen.waiting and chosen.waiting + 200 > resource.getrlimit(resource.RLIMIT_NOFILE)[1]:
         options.error(f"--waiting: {chosen.waiting} connections are more than this process may have (ulimit -Hn)")
+    measure_rows, show_rows = (measure_waiting, show_waiting) if chosen.waiting else (measure, show)
+    if chosen.instructions:
+        if chosen.io_threads > 1 or chosen.slow:
+            options.error("--instructions cannot be combined with --io-threads or --slow")
+        instructions.require_valgrind(options)
+        measure_rows, show_rows = measure_instructions, show_instructions
     load, rows = os.getloadavg()[0], []
     for version in chosen.server:
-        rows += (measure_waiting if chosen.waiting else measure)(chosen, version, kinds)
-    (show_waiting if chosen.waiting else show)(rows, kinds)
+        rows += measure_rows(chosen, version, kinds)
+    show_rows(rows, kinds)
     if chosen.json:
         about = {"bench": "hot_path", "set": chosen.set, "machine": machine(), "load_before": load}
         json.dump(about | {"rows": rows}, chosen.json, indent=2)

@@ -4,6 +4,7 @@ Load and server share one core and do not preempt each other (SCHED_BATCH): the 
 waits; the server finds all of them in one turn of its event loop, answers them and waits. So it does the same work for each
 request, however fast the load is and however busy the machine.
 """
+import contextlib
 import os
 import pathlib
 import socket
@@ -22,7 +23,18 @@ def share_a_core(pid):
         os.sched_setscheduler(one, os.SCHED_BATCH, os.sched_param(0))
 
 
-def drive(connections, batches, turns, slow_s):
+@contextlib.contextmanager
+def connected(address, pid, count):
+    """That many connections to a server, with which this process shares a core from now on."""
+    share_a_core(pid)
+    with contextlib.ExitStack() as stack:
+        connections = [stack.enter_context(socket.create_connection(address, timeout=60)) for _ in range(count)]
+        for connection in connections:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        yield connections
+
+
+def drive(connections, batches, turns, slow_s=0):
     for _ in range(turns):
         end = time.monotonic() + slow_s
         while time.monotonic() < end:
@@ -43,14 +55,8 @@ def spent_ns(address, pid, batches, turns, slow_s=0):
     A batch is (request, reply), the bytes of one connection in one turn; `slow_s`: how long the load works on something else
     before each turn.
     """
-    share_a_core(pid)
-    connections = [socket.create_connection(address, timeout=60) for _ in batches]
-    for connection in connections:
-        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    drive(connections, batches, turns // 10 + 1, slow_s)  # warm
-    before, began = main_thread_ns(pid), time.monotonic_ns()
-    drive(connections, batches, turns, slow_s)
-    spent = main_thread_ns(pid) - before, time.monotonic_ns() - began
-    for connection in connections:
-        connection.close()
-    return spent
+    with connected(address, pid, len(batches)) as connections:
+        drive(connections, batches, turns // 10 + 1, slow_s)  # warm
+        before, began = main_thread_ns(pid), time.monotonic_ns()
+        drive(connections, batches, turns, slow_s)
+        return main_thread_ns(pid) - before, time.monotonic_ns() - began
