@@ -138,10 +138,8 @@ std::string ClusterScan::type_of(Ctx* ctx, String* name, Key* key) const {
 
 bool ClusterScan::wanted(Ctx* ctx, const std::string& key, const ScanRequest& request) const {
   if (request.pattern && !glob_matches(*request.pattern, key)) return false;
-  constexpr int without_a_trace =
-      open_key::read | open_key::no_touch | open_key::no_notify | open_key::no_stats | open_key::no_expire;
   String* name = api_.make(key);
-  Key* opened = api_.OpenKey(ctx, name, without_a_trace);
+  Key* opened = api_.OpenKey(ctx, name, open_key::without_a_trace);
   bool wants = opened && api_.GetExpire(opened) != 0;  // 0: it has expired, and was not removed yet
   if (wants && request.type) wants = equal_ignoring_case(type_of(ctx, name, opened), *request.type);
   if (opened) api_.CloseKey(opened);

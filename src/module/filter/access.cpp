@@ -5,6 +5,7 @@
 
 #include "base/text.hpp"
 #include "module/filter/cluster_forms.hpp"
+#include "module/server_api/databases.hpp"
 #include "module/server_api/users.hpp"
 #include "seal/digest.hpp"
 
@@ -60,8 +61,15 @@ Access::Verdict Access::by_rules(std::uint64_t client, String** words, int count
   const bool question = count > 1 && is_status_question(api_.text(words[1])) &&
                         equal_ignoring_case(api_.text(words[0]), api_.names.of("cluster"));
   String* info[] = {words[0], question ? api_.make("info") : nullptr};
+  if (question) {
+    words = info;
+    count = 2;
+  }
+  // From 9.1 on, rules may name databases, and the older function then refuses every command with keys.
   const bool may =
-      api_.ACLCheckCommandPermissions(user, question ? info : words, question ? 2 : count) == api_ok;
+      api_.ACLCheckCommandPermissions(user, words, count) == api_ok ||
+      (api_.ACLCheckPermissions != nullptr &&
+       api_.ACLCheckPermissions(user, words, count, database_of(api_, client), nullptr) == api_ok);
   if (question) api_.FreeString(nullptr, info[1]);
   api_.FreeModuleUser(user);
   return may ? Verdict::allowed : Verdict::refused;

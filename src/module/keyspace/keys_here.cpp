@@ -3,12 +3,10 @@
 namespace vswim::module {
 
 void KeysHereCounter::add(String* name, bool arriving) {
-  constexpr int without_a_trace =
-      open_key::read | open_key::no_touch | open_key::no_notify | open_key::no_stats | open_key::no_expire;
   if (!first_) first_ = name;
   found_.arriving |= arriving;
   found_.several |= api_.text(first_) != api_.text(name);
-  Key* key = api_.OpenKey(ctx_, name, without_a_trace);
+  Key* key = api_.OpenKey(ctx_, name, open_key::without_a_trace);
   ++(key ? found_.present : found_.missing);
   if (key) api_.CloseKey(key);
 }

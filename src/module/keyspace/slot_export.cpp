@@ -136,11 +136,9 @@ core::MovedKey SlotExport::dump(Ctx* ctx, const std::string& name, std::int64_t 
 }
 
 SlotExport::Known SlotExport::look(Ctx* ctx, const std::string& name) {
-  constexpr int without_a_trace =
-      open_key::read | open_key::no_touch | open_key::no_notify | open_key::no_stats | open_key::no_expire;
   Strings text(api_);
   text.add(name);
-  Key* const key = api_.OpenKey(ctx, *text.data(), without_a_trace);
+  Key* const key = api_.OpenKey(ctx, *text.data(), open_key::without_a_trace);
   const Known known = known_of(key);
   if (key) api_.CloseKey(key);
   return known;

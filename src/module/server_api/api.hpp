@@ -106,7 +106,8 @@ constexpr unsigned immutable = 1U << 0, sensitive = 1U << 1, memory = 1U << 7;
 }
 namespace open_key {
 constexpr int read = 1 << 0, no_touch = 1 << 16, no_notify = 1 << 17, no_stats = 1 << 18, no_expire = 1 << 19;
-}
+constexpr int without_a_trace = read | no_touch | no_notify | no_stats | no_expire;
+}  // namespace open_key
 constexpr int loop_readable = 1;               // EventLoopAdd
 constexpr int block_until_signalled = 1 << 0;  // BlockClientOnKeysWithFlags: whether or not the key exists
 constexpr std::uint64_t aof_client_id = UINT64_MAX;
@@ -248,9 +249,10 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
     (Ctx*, const char*, const char*, unsigned, GetText, SetText, ApplyFunction, void*))                      \
   X(int, LoadConfigs, (Ctx*))
 
-#define VSWIM_API_OPTIONAL(X)                         \
-  X(int, ExportSharedAPI, (Ctx*, const char*, void*)) \
-  X(int, UpdateRuntimeArgs, (Ctx*, String**, int))    \
+#define VSWIM_API_OPTIONAL(X)                                    \
+  X(int, ExportSharedAPI, (Ctx*, const char*, void*))            \
+  X(int, ACLCheckPermissions, (User*, String**, int, int, int*)) \
+  X(int, UpdateRuntimeArgs, (Ctx*, String**, int))               \
   X(void*, RegisterClusterProvider, ())
 
 // Of a Call without "!".
