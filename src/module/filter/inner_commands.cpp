@@ -13,10 +13,17 @@ constexpr int looks_for_keys_first = 0x00090100;  // 9.1, whose words are shorte
 constexpr const char* foreign_key = "ERR Attempted to access a non local key in a cluster node";
 }  // namespace
 
-// One that comes while another runs will be refused by the server, and changes nothing for that one.
 void InnerCommands::script_begins(const Command& command, const Arguments& arguments, std::int32_t slot) {
-  if (user_script_runs()) return;
   transaction_begins(slot, router_.traits_of(command, arguments).several_slots);
+}
+
+// One that comes while another runs will be refused by the server, and changes nothing for that one.
+void InnerCommands::transaction_begins(std::int32_t slot, bool several_slots) {
+  if (user_script_runs()) return;
+  of_script_ = current_;
+  script_passed_ = true;
+  single_slot_ = !several_slots;
+  slot_ = slot;
 }
 
 bool InnerCommands::user_script_runs() const {
@@ -26,7 +33,7 @@ bool InnerCommands::user_script_runs() const {
 bool InnerCommands::user_may(const Arguments& arguments) {
   if (!user_script_runs()) return true;
   arguments.copy_to(words_);
-  return access_.user_may(client_, words_.data(), arguments.count);
+  return access_.user_may(of_script_.client, words_.data(), arguments.count);
 }
 
 std::string InnerCommands::error_text(const Command& command, core::Slot slot) const {
@@ -48,7 +55,7 @@ void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
   if (command.write &&
       (situation_.native_replica
            ? !user_script_runs() || (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0
-           : let_through_ == Instant{} && !core::leads_set(table_, runtime::instant_now())))
+           : outer().let_through == Instant{} && !core::leads_set(table_, runtime::instant_now())))
     error = router_.refusal_in_set(true).text;
   if (!error.empty() && user_may(arguments)) replacement_.say(arguments, error);
 }
@@ -98,9 +105,10 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   query.slot = static_cast<core::Slot>(keys.slot);
   query.write = actual->write;
   query.allow_reads_when_down = situation_.allow_reads_when_down;
-  query.asking = asking_;
-  query.readonly_client = readonly_;
-  const Instant at = let_through_ == Instant{} ? runtime::instant_now() : let_through_;
+  const Outermost& outermost = outer();
+  query.asking = outermost.asking;
+  query.readonly_client = outermost.readonly;
+  const Instant at = outermost.let_through == Instant{} ? runtime::instant_now() : outermost.let_through;
   if (situation_.exporting) router_.note_silent(*actual, arguments, query.slot);
   const Decision decision = router_.decide(query, *actual, arguments, at);
   // What holds a script's writes waits for its end before it counts on them; a fenced slot is the exception.

@@ -30,31 +30,36 @@ class InnerCommands {
 
   // The outermost command: whose it is, ...
   void outermost(std::uint64_t client, bool asking, bool readonly) {
-    client_ = client;
-    asking_ = asking;
-    readonly_ = readonly;
+    current_.client = client;
+    current_.asking = asking;
+    current_.readonly = readonly;
   }
-  std::uint64_t client() const { return client_; }
+  std::uint64_t client() const { return current_.client; }
   // ... when it was let through (never: it needs nothing of this node's), ...
-  void let_through(Instant at) { let_through_ = at; }
+  void let_through(Instant at) {
+    current_.let_through = at;
+    if (current_.client == of_script_.client) of_script_.let_through = at;
+  }
   // ... and, of a script or a transaction, the slot that it has to keep to.
   void script_begins(const Command& command, const Arguments& arguments, std::int32_t slot);
-  void transaction_begins(std::int32_t slot, bool several_slots) {
-    script_passed_ = true;
-    single_slot_ = !several_slots;
-    slot_ = slot;
-  }
+  void transaction_begins(std::int32_t slot, bool several_slots);
   // Of the last script that ran: the one slot of its commands, if it had to keep to one.
   std::int32_t script_slot() const { return single_slot_ ? slot_ : ClientState::no_slot; }
   // Else nobody's command is the primary's, or a call of another module.
   bool user_script_runs() const;
   // What other modules do now is part of no command.
   void loop_sleeps() {
-    script_passed_ = asking_ = readonly_ = false;
-    let_through_ = Instant{};
+    script_passed_ = false;
+    current_ = {current_.client};
   }
 
  private:
+  struct Outermost {
+    std::uint64_t client = 0;
+    bool asking = false, readonly = false;
+    Instant let_through{};
+  };
+  const Outermost& outer() const { return user_script_runs() ? of_script_ : current_; }
   void in_set(const Command& command, const Arguments& arguments);
   bool user_may(const Arguments& arguments);
   std::string error_text(const Command& command, core::Slot slot) const;
@@ -67,9 +72,8 @@ class InnerCommands {
   Access& access_;
   Router& router_;
   Replacement& replacement_;
-  std::uint64_t client_ = 0;
-  bool asking_ = false, readonly_ = false;
-  Instant let_through_{};
+  Outermost current_;
+  Outermost of_script_;  // Commands of other clients come by while a script is slow.
   bool script_passed_ = false, single_slot_ = false;
   std::int32_t slot_ = ClientState::no_slot;
   std::vector<String*> words_;  // reused
