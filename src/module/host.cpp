@@ -272,6 +272,7 @@ void Host::report_engine(Instant now) {
     report.refusal = "NOAUTH";
   report.rejected_writes =
       report.is_replica && core_.routing().outside && engine_.rejected_writes.any(api_, ctx_);
+  report.awaits_confirmation = core_.routing().writes_held && confirmations_.figures().waiting > 0;
   next_beat_ = now + (report == reported_ ? idle_interval : pulse_interval);
   reported_ = report;
   situation_.native_replica = engine_.native_replica();
@@ -332,8 +333,10 @@ void Host::before_sleep() {
     report_wanted_ = true;
   }
   fence_.watch_pause(core_.routing());
+  held_.tracked_reads().invalidate();
   if (filter_.step_down.part_with_answered()) loop_.wake();
   if (confirmations_.look(runtime::instant_now())) pump();
+  report_wanted_ |= reported_.awaits_confirmation;
   listen_to_keys();
   recheck_waiting();  // who is redirected hears it before a change of role ends all waits in the server's
                       // words
@@ -413,7 +416,7 @@ void Host::perform(core::EngineAction& action) {
                    fence_.cut_off();
                    engine_.detach(why.reason);
                  },
-                 [&](const core::CutOff&) { fence_.cut_off(); },
+                 [&](const core::CutOff&) { fence_.cut_off_pending_commands(); },
                  [&](const core::DropSlots& drop) { keys_.dropper.drop(drop.slots); },
                  [&](const core::FlushAll&) { engine_.flush_all(); },
                  [&](const core::ListKeys&) {},  // pump() has seen to it

@@ -64,10 +64,13 @@ void Host::key_written(Ctx* ctx, String* key, bool evicted) {
   if (policy_.counts_keys_by_slot) keys_.changed(api_, ctx, key);
   if (situation_.native_replica || situation_.loading) return;
   fence_.write_seen(core_.routing(), evicted, filter_.inner.client());
+  held_.tracked_reads().on_write(api_.text(key));
   if (!confirmations_.watches()) return;
   confirmations_.wrote(core::key_slot(api_.text(key)));
   ClientState* client = clients_.find(api_.GetClientId(ctx));
-  if (client && std::exchange(client->reply_awaits_write, false)) confirmations_.hold_reply(ctx);
+  if (client == nullptr || client->reply != ClientState::Reply::awaits_write) return;
+  client->reply = ClientState::Reply::is_held;
+  confirmations_.hold_reply(ctx);
 }
 
 // Without pulses the lease is not renewed after swim.core-stall-limit-ms.

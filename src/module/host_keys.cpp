@@ -41,19 +41,21 @@ void Host::count_anew() {
   loop_.wake();
 }
 
-// A cluster would run, in another database or over several slots, what a set has let clients begin.
+// A cluster would run, in another database or over several slots, what a set has let clients begin. A transaction cannot go
+// on in either direction, because a set and a cluster keep different records of it.
 void Host::slots_changed() {
   policy_ = core_.routing().policy;
   count_anew();
   counted_behind_ = policy_.counts_keys_by_slot && situation_.native_replica;
   if (policy_.has_all_databases && notifications_select(api_) && (listens_to_ & notify::generic) != 0)
     log_.warning("restart this server: in its release MOVE and COPY go wrong once it has been in a cluster");
-  if (!policy_.presents_cluster) return log_.notice("clients see one data set without slots");
   log_.notice(
-      "clients see a cluster: swim.slots no has no effect after CLUSTER ENABLE, or with several shards");
+      policy_.presents_cluster
+          ? "clients see a cluster: swim.slots no has no effect after CLUSTER ENABLE, or with several shards"
+          : "clients see one data set without slots");
   fence_.close_all([&](const ClientState& client, const ListedClient& listed) {
-    return listed.database != 0 || listed.blocked || listed.shard_channels > 0 || client.in_transaction ||
-           client.own_transaction;
+    const bool needs_set = listed.database != 0 || listed.blocked || listed.shard_channels > 0;
+    return (policy_.presents_cluster && needs_set) || client.in_transaction || client.own_transaction;
   });
 }
 

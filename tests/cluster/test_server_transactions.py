@@ -5,11 +5,11 @@ import contextlib
 
 import pytest
 
-from harness import Cluster, check, equal, main, wait_until
+from harness import check, equal, main, wait_until
 from resp import RespError
 from sets import DataSet
 from test_moving_keys import open_slot
-from test_watch import FOREIGN, KEY, NEIGHBOUR, SLOT, connect, fail_over, move_key
+from test_watch import FOREIGN, KEY, NEIGHBOUR, SLOT, connect, fail_over, move_key, three_servers
 
 pytestmark = [pytest.mark.module_only("it is about how the module shares the work with the server"), pytest.mark.also_on("8")]
 
@@ -18,12 +18,7 @@ CONFIRMED = "CLIENT CAPA confirmed-writes"
 
 @pytest.fixture
 def cluster():
-    """The first server has the slot of KEY, the second has that of FOREIGN, and the third replicates the first."""
-    first, second, replica = servers = Cluster(3).start()
-    servers.create_small([first, second], [(replica, first)])
-    first.call("MSET", KEY, 0, NEIGHBOUR, 0)
-    servers.wait_replicated()
-    return servers
+    return three_servers()
 
 
 def check_error(reply, beginning):

@@ -12,14 +12,18 @@ KEY, NEIGHBOUR, FOREIGN = "{b}watched", "{b}other", "{a}foreign"
 SLOT = slot_of(KEY)
 
 
-@pytest.fixture
-def cluster(runner_config):
+def three_servers(config=None):
     """The first server has the slot of KEY, the second has that of FOREIGN, and the third replicates the first."""
-    first, second, replica = servers = Cluster(3, config=runner_config).start()
+    first, second, replica = servers = Cluster(3, config=config).start()
     servers.create_small([first, second], [(replica, first)])
     first.call("MSET", KEY, 0, NEIGHBOUR, 0)
     servers.wait_replicated()
     return servers
+
+
+@pytest.fixture
+def cluster(runner_config):
+    return three_servers(runner_config)
 
 
 def connect(server, *commands):
@@ -103,8 +107,8 @@ def test_what_cannot_succeed_later_stays_an_error(cluster):
         check("MOVED" in str(client.ask("SET", key, 1)), f"SET {key} is redirected")
         check_refused(client)
     open_slot(SLOT, primary, target)
-    no_touch = connect(primary, "CLIENT NO-TOUCH on", f"WATCH {KEY}", "MULTI", f"SET {KEY} changed")
-    check(not isinstance(no_touch.ask("EXEC"), list), "the module cannot tell where the keys of a NO-TOUCH client are")
+    no_touch = connect(primary, "CLIENT NO-TOUCH on", f"WATCH {KEY}", "MULTI", f"GET {KEY}")
+    check(no_touch.ask("EXEC") is not None, "a NO-TOUCH client is not told to start again, which would never help")
     equal(primary.call("GET", KEY), "0", "the value")
 
 

@@ -73,6 +73,7 @@ void HandOver::on_message(const NodeId& from, const HandOverRequest& request) {
 void HandOver::on_report() {
   auto* attempt = std::get_if<Attempt>(&s_.phase);
   if (attempt == nullptr || attempt->writes != Writes::held) return;
+  if (engine_.awaits_confirmation && !clock_.due(attempt->held_at + EngineReport::confirmation_grace)) return;
   attempt->writes = Writes::counted;
   offer(*attempt);
 }
@@ -89,6 +90,7 @@ void HandOver::step() {
   const auto when_attempting = [&](Attempt& attempt) {
     if (is_fenced() && attempt.writes == Writes::flowing) {
       attempt.writes = Writes::held;
+      attempt.held_at = now_;
       out_.notice("failover: writes are held");
       out_.act(CutOff{});  // A paused or blocked command would write past every check.
       out_.want_report();

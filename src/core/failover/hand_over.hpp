@@ -37,6 +37,7 @@ class HandOver : Component {
     Instant deadline, heard_at;
     std::optional<std::uint64_t> fence{};  // the revision of FENCED, once it is committed
     Writes writes = Writes::flowing;
+    Instant held_at{};
   };
   struct Reverting {
     Instant retry_at;

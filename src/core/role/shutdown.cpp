@@ -41,6 +41,8 @@ std::optional<NodeId> Shutdown::successor() const {
   constexpr Duration turn_of_preferred = milliseconds(200);
   if (local_.engine.reports == attempt_->reports_before)
     return std::nullopt;  // Its final offset is not known yet.
+  if (engine_.awaits_confirmation && !clock_.due(attempt_->began + EngineReport::confirmation_grace))
+    return std::nullopt;
   const auto peers = local_.reachable_peers();
   std::optional<Candidate> best;
   for (const auto& node : peers) {

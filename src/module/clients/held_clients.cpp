@@ -18,6 +18,7 @@ void HeldClients::hold(Ctx* ctx, std::vector<String*> words, bool asking) {
                                               forget(held->client);
                                             },
                                             [held] { return held->word || held->reply; }});
+  if (!can_wait) tracked_reads_.forget(id);
   if (!can_wait && held->reply)
     return void(api_.ReplyWithError(ctx, held->word ? Confirmations::unknown_text : DetachedRuns::late_text));
   if (!can_wait && words.empty()) return transactions_.exec(ctx, id);  // says so, and the transaction is over
@@ -81,8 +82,10 @@ bool HeldClients::answer(Ctx* ctx, const std::shared_ptr<Held>& shared) {
   } else {
     answered = begin(ctx, shared);
   }
-  if (answered) forget(shared->client);
-  return answered;
+  if (!answered) return false;
+  tracked_reads_.after_reply(ctx, shared->client);
+  forget(shared->client);
+  return true;
 }
 
 bool HeldClients::begin(Ctx* ctx, const std::shared_ptr<Held>& shared) {
@@ -94,6 +97,7 @@ bool HeldClients::begin(Ctx* ctx, const std::shared_ptr<Held>& shared) {
                   : void(api_.ReplyWithError(ctx, Confirmations::refused_text));
     return true;
   }
+  if (confirms(held) || runs_detached(held)) note_reads(held);
   if (runs_detached(held)) {
     auto work = words.empty() ? transactions_.exec_later(held.client)
                               : detached_.command(words, held.client, held.asking);
@@ -111,6 +115,19 @@ bool HeldClients::begin(Ctx* ctx, const std::shared_ptr<Held>& shared) {
   const bool waits_for_word = confirms(held);
   if (run(ctx, held) && waits_for_word) held.word = confirmations_.await(held.client);
   return tell(ctx, held);
+}
+
+void HeldClients::note_reads(Held& held) {
+  const ClientState* state = clients_.find(held.client);
+  if (state == nullptr || !state->may_track) return;
+  auto& words = held.words.list;
+  const int count = static_cast<int>(words.size());
+  if (count > 0)
+    return tracked_reads_.before_run(held.client, run_as_.find(words.data(), count),
+                                     {api_, nullptr, count, words.data()});
+  CommandQueue& queue = filter_.queues.of(held.client);
+  for (const auto& entry : queue.commands)
+    tracked_reads_.before_run(held.client, entry.command, queue.arguments_of(api_, entry));
 }
 
 bool HeldClients::confirms(Held& held) const {
@@ -148,10 +165,12 @@ bool HeldClients::run(Ctx* ctx, Held& held) {
   auto& words = held.words.list;
   const auto client = held.client;
   if (words.empty()) {
-    const ClientState* state = clients_.find(client);
-    if (state && state->own_transaction && !state->aborted)
+    ClientState* state = clients_.find(client);
+    if (state && state->own_transaction && !state->aborted) {
+      const core::Decision decision = transactions_.decide(*state);
       held.reply = transactions_.exec_later(client)(ctx);
-    if (held.reply) return true;
+      if (held.reply) return decision == core::Decision::serve || decision == core::Decision::ask;
+    }
     held.reply = [this, client](Ctx* replying) { return transactions_.exec(replying, client), true; };
     return false;
   }
@@ -202,6 +221,7 @@ bool HeldClients::comes_unnamed(const Held& held) {
 }
 
 void HeldClients::forget(std::uint64_t client) {
+  tracked_reads_.forget(client);
   std::erase_if(held_, [&](const auto& held) { return held->client == client; });
 }
 

@@ -17,6 +17,7 @@
 #include "module/clients/confirmations.hpp"
 #include "module/clients/detached_runs.hpp"
 #include "module/clients/run_as.hpp"
+#include "module/clients/tracked_reads.hpp"
 #include "module/clients/transactions.hpp"
 #include "module/clients/waiting_clients.hpp"
 #include "module/filter/client_table.hpp"
@@ -49,6 +50,7 @@ class HeldClients {
   std::size_t size() const { return held_.size(); }
   // This key is such a copy.
   bool arrives(std::string_view key) const;
+  TrackedReads& tracked_reads() { return tracked_reads_; }
 
  private:
   static constexpr Duration pause_check = milliseconds(20);
@@ -67,6 +69,7 @@ class HeldClients {
   // True: it has its reply.
   bool answer(Ctx* ctx, const std::shared_ptr<Held>& shared);
   bool begin(Ctx* ctx, const std::shared_ptr<Held>& shared);
+  void note_reads(Held& held);
   bool confirms(Held& held) const;
   bool reads_what_lasts(Held& held) const;
   bool lacks_replicas(const Held& held);
@@ -86,6 +89,7 @@ class HeldClients {
   WaitingClients& waiting_;
   Confirmations& confirmations_;
   core::Core& core_;
+  TrackedReads tracked_reads_{filter_, confirmations_};
   std::vector<std::shared_ptr<Held>> held_;  // in order of arrival
   std::uint64_t reviewed_ = 0;
   bool paused_ = false;

@@ -170,16 +170,19 @@ bool Transactions::waits(std::uint64_t id) {
 std::string Transactions::standing_refusal(Ctx* ctx, CommandQueue& queue) {
   bool first = true, write = true, oom = true;
   if (!queue.asks_first) return {};
+  const bool is_replica = (api_.GetContextFlags(ctx) & context_flag::replica) != 0;
   for (const auto& queued : queue.commands) {
-    if (!queued.command) continue;
-    const bool asks = first || (write && queued.command->write) || (oom && queued.command->deny_oom);
-    if (!asks) continue;
-    first = false;
-    write &= !queued.command->write;
-    oom &= !queued.command->deny_oom;
+    const Command* command = queued.command;
+    if (!command) continue;
+    // The server checks its role only for commands that scripts may run.
+    if (command->write && is_replica) return "READONLY You can't write against a read only replica.";
+    if (!first && !(write && command->write) && !(oom && command->deny_oom)) continue;
     const Answer refusal = run_as_.refusal_of(ctx, &queue.words[queued.first], queued.count);
-    const std::string_view text = refusal.error();
-    if (!text.empty() && !text.starts_with("NOPERM")) return std::string(text);
+    if (refusal.error().starts_with("NOPERM")) continue;
+    if (!refusal.error().empty()) return std::string(refusal.error());
+    first = false;
+    write &= !command->write || command->noscript;
+    oom &= !command->deny_oom;
   }
   return {};
 }
@@ -266,7 +269,7 @@ bool Transactions::run_all(Ctx* ctx, CommandQueue& queue, std::uint64_t id, bool
   Verdict verdict = filter_.router.judge(queue, *client, asking, now);
   if (client->watching && verdict.decision != core::Decision::hold) {
     outcomes.is_nil = !filter_.watches.is_intact(*client, queue.changes, now);
-    Watches::end(*client);
+    filter_.watches.end(*client);
     if (outcomes.is_nil) return true;
   }
   if (verdict.decision != core::Decision::serve) {
@@ -290,8 +293,8 @@ bool Transactions::run_all(Ctx* ctx, CommandQueue& queue, std::uint64_t id, bool
       outcomes.error = std::string(discarded_prefix).append(error);
       return true;
     }
+    admitted |= queued.command && queued.command->write && !error.starts_with("NOPERM");
     limit(outcomes);
-    admitted |= queued.command && (queued.command->write || queued.command->may_write);
   }
   return true;
 }

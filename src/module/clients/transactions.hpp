@@ -43,6 +43,7 @@ class Transactions {
   void discard(Ctx* ctx, ClientState& client);
   // EXEC runs nothing, for this reason.
   void refuse(Ctx* ctx, std::uint64_t client, std::string_view why);
+  core::Decision decide(ClientState& client);  // about its EXEC, as of now
   // Whether this client's EXEC has to wait, as of now (Decision::hold).
   bool waits(std::uint64_t client);
   // Whether it has to run outside of the client's command (detached_runs.hpp), and that as work.
@@ -69,7 +70,6 @@ class Transactions {
   // False when nothing was run because it is held (the error says so).
   bool run_all(Ctx* ctx, CommandQueue& queue, std::uint64_t client, bool asking, Outcomes& outcomes);
   bool answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcomes);  // false: some have not come yet
-  core::Decision decide(ClientState& client);
   bool meets_conditions(Ctx* ctx, CommandQueue& queue, Outcomes& outcomes);
   std::string standing_refusal(Ctx* ctx, CommandQueue& queue);
   Outcome run(Ctx* ctx, const Command* command, String** words, int count, std::uint64_t client,

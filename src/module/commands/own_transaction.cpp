@@ -44,12 +44,11 @@ void exec(Filter& filter, const Call& call) {
 std::string refusal_to_queue(Filter& filter, const Call& call) {
   const Command& command = call.command;
   if (command.no_multi) return no_multi_text(filter.api, command);
-  if (!call.client.aborted && needs_users_connection(filter, command)) {
+  if (auto text = why_module_cannot_run(filter, command, call.arguments);
+      !text.empty() && !call.client.aborted) {
     if (!filter.table.policy.routes_by_slot && !filter.confirms(call.client))
       filter.hang_up(call.client);  // but for a hand-over it would run
-    std::string name = command.name;
-    std::replace(name.begin(), name.end(), '|', ' ');
-    return "ERR '" + name + "' concerns the connection and is not run inside of a transaction";
+    return text;
   }
   if (command.special == Special::cluster) {
     if (auto text = cluster_refusal(call.arguments); !text.empty()) return text;
@@ -74,10 +73,11 @@ void queue(Filter& filter, const Call& call) {
     return;
   }
   const Call queued{call.arguments, *part, call.client, call.client.transaction_asking};
+  std::string text = refusal_to_queue(filter, queued);
   const bool ends_with_nil = call.client.watching && part->has_keys() && !part->no_multi &&
-                             !filter.inner.user_script_runs() &&
-                             filter.watches.is_interrupted(call.client, part->write, filter.time_for(*part));
-  const std::string text = ends_with_nil ? std::string() : refusal_to_queue(filter, queued);
+                             (!text.empty() || filter.situation.native_replica) &&
+                             filter.ends_with_nil(queued);
+  if (ends_with_nil) text.clear();
   // A replica would refuse a write, although EXEC waits until that replica is the primary, or runs nothing.
   const unsigned spared = filter.table.arriving || ends_with_nil ? Checks::write | Checks::deny_oom : 0U;
   text.empty()
@@ -88,13 +88,24 @@ void queue(Filter& filter, const Call& call) {
 
 }  // namespace
 
-bool needs_users_connection(const Filter& filter, const Command& command) {
-  if (command.plain) return false;
+std::string why_module_cannot_run(const Filter& filter, const Command& command, const Arguments& arguments) {
+  if (command.plain) return {};
   // Before 8.1 a server frees a client at once when a module's call kills it, and crashes if that client runs the transaction.
   constexpr int frees_it_later = 0x00080100;
-  return belongs_to_connection(command.name) ||
-         (command.special == Special::select && filter.table.policy.has_all_databases) ||
-         (command.name == std::string_view("client|kill") && filter.api.GetServerVersion() < frees_it_later);
+  const std::string_view name = command.name;
+  const bool may_end_connection = name == "acl|load" || name == "acl|deluser" ||
+                                  (name == "client|kill" && filter.api.GetServerVersion() < frees_it_later);
+  const bool selects = command.special == Special::select && filter.table.policy.has_all_databases;
+  // The server puts a fork off only in its own EXEC. Here the file would have a part of the transaction.
+  bool forks = name == "bgsave" || name == "bgrewriteaof";
+  for (int i = 2; name == "config|set" && i < arguments.count; i += 2)
+    forks |= arguments.has(i, "appendonly");
+  if (!forks && !selects && !may_end_connection && !belongs_to_connection(name)) return {};
+  std::string shown = command.name;
+  std::ranges::replace(shown, '|', ' ');
+  return "ERR '" + shown +
+         (forks ? "' would save a part of this transaction: send it after EXEC"
+                : "' concerns the connection and is not run inside of a transaction");
 }
 
 void begin_own_transaction(Filter& filter, const Call& call) {

@@ -2,13 +2,15 @@
 // then left as an order.
 #pragma once
 
+#include <string>
+
 #include "module/filter/filter.hpp"
 
 namespace vswim::module {
 
 void begin_own_transaction(Filter& filter, const Call& call);
 void in_own_transaction(Filter& filter, const Call& call);
-// The module runs commands on a connection of its own, where such a command would have the wrong effect.
-bool needs_users_connection(const Filter& filter, const Command& command);
+// Returns the error for a command that would have the wrong effect in a transaction of the module's, and otherwise nothing.
+std::string why_module_cannot_run(const Filter& filter, const Command& command, const Arguments& arguments);
 
 }  // namespace vswim::module

@@ -57,20 +57,22 @@ bool queues_at_once(Filter& filter, const Call& call) {
   return true;
 }
 
-bool module_can_run(Filter& filter, const ClientState& client, const CommandQueue& queue) {
-  const auto needs_connection = [&](const CommandQueue::Entry& entry) {
-    return entry.command != nullptr && needs_users_connection(filter, *entry.command);
+bool module_can_run(Filter& filter, const ClientState& client, CommandQueue& queue) {
+  const auto needs_server = [&](const CommandQueue::Entry& entry) {
+    return entry.command != nullptr &&
+           !why_module_cannot_run(filter, *entry.command, queue.arguments_of(filter.api, entry)).empty();
   };
   return filter.situation.server_transactions && !client.watching && !client.transaction_caching &&
-         std::ranges::none_of(queue.commands, needs_connection) &&
+         std::ranges::none_of(queue.commands, needs_server) &&
          has_same_commands(queue, list_client(filter.api, filter.ctx, client.id));
 }
 
 Verdict judge_exec(Filter& filter, ClientState& client, CommandQueue& queue, Instant now) {
-  // Keys cannot be looked up in the filter for a client with CLIENT NO-TOUCH.
-  const bool must_look_later = client.no_touch && queue.slot != ClientState::no_slot &&
-                               core::keys_matter(filter.table, static_cast<core::Slot>(queue.slot));
-  if (must_look_later || queue.is_abandoned) return {Decision::hold, Router::held_text};
+  if (queue.is_abandoned) return {Decision::tryagain, previous_errors_text};
+  // Keys cannot be looked up in the filter for a client with CLIENT NO-TOUCH. It would be useless to start again with WATCH.
+  if (client.no_touch && queue.slot != ClientState::no_slot &&
+      core::keys_matter(filter.table, static_cast<core::Slot>(queue.slot)))
+    return {client.watching ? Decision::tryagain : Decision::hold, Router::held_text};
   Verdict verdict = filter.router.judge(queue, client, client.transaction_asking, now);
   if (verdict.decision != Decision::serve) return verdict;
   // After a pause, the server would run EXEC without another look at the lease.
@@ -132,19 +134,24 @@ bool before_watch(Filter& filter, const Call& call) {
 
 bool before_unwatch(Filter& filter, const Call& call) {
   if (!call.client.in_transaction && filter.foresee(call) == Access::Verdict::allowed)
-    call.client.watching = false;
+    filter.watches.forget(call.client);
   return false;
 }
 
 bool before_multi(Filter& filter, const Call& call) {
-  begin_transaction(filter, call, !filter.situation.server_transactions || filter.confirms(call.client));
+  const ClientState& client = call.client;
+  const bool cannot_look_for_keys = client.no_touch && client.watching;  // in the filter
+  begin_transaction(filter, call,
+                    !filter.situation.server_transactions || filter.confirms(client) || cannot_look_for_keys);
   return true;
 }
 
 void begin_transaction(Filter& filter, const Call& call, bool prefers_own) {
   ClientState& client = call.client;
   if (client.in_transaction) return;  // The server refuses to nest transactions.
-  if (prefers_own && (!client.watching || filter.watches.knows_all_keys(client)))
+  if (client.watching && filter.foresee(call) == Access::Verdict::refused)
+    return;  // Then no EXEC ends the watch.
+  if (prefers_own && (!client.watching || filter.situation.server_transactions))
     return begin_own_transaction(filter, call);
   client.in_transaction = true;
   client.transaction_asking = call.asking;
@@ -183,7 +190,7 @@ bool on_queued(Filter& filter, const Call& call) {
 bool before_discard(Filter& filter, const Call& call) {
   if (!call.client.in_transaction || filter.foresee(call) == Access::Verdict::refused) return true;
   filter.end_server_transaction(call.client);
-  call.client.watching = false;
+  filter.watches.forget(call.client);
   return true;
 }
 
@@ -206,7 +213,8 @@ bool before_exec(Filter& filter, const Call& call) {
                   .user_script_runs()) {  // During a script, the server aborts the transaction with BUSY.
     const Verdict verdict = judge_exec(filter, client, queue, now);
     const bool waits = verdict.decision == Decision::hold;
-    if (filter.watches.is_interrupted(client, queue.changes, now) || (waits && filter.watches.fail(client))) {
+    if (filter.watches.is_interrupted(client, queue.changes, now, !client.no_touch) ||
+        (waits && filter.watches.fail(client))) {
       filter.fence.late_command(filter.table, now, client.id);
     } else if (verdict.decision == Decision::serve) {
       let_server_run(filter, client, queue, now);
@@ -217,7 +225,7 @@ bool before_exec(Filter& filter, const Call& call) {
     }
   }
   filter.queues.release(queue);  // The server packs a value only while nobody else holds it.
-  client.watching = false;
+  filter.watches.forget(client);
   return true;
 }
 

@@ -37,7 +37,7 @@ bool before_exec_in_set(Filter& filter, const Call& call) {
   const bool runs = filter.router.decide_in_set(client.transaction_writes, now) == core::Decision::serve &&
                     !filter.confirms(client);
   client.end_transaction();
-  client.watching = false;
+  filter.watches.forget(client);
   filter.access.users_changed();  // ACL and AUTH may be among what was queued
   filter.inner.transaction_begins(ClientState::no_slot, true);
   if (!needs_data || filter.situation.native_replica) return true;

@@ -53,7 +53,9 @@ struct ClientState {
   Confirms confirms = Confirms::as_set;
   bool brings_keys =
       false;  // so is this command: from another shard, and as safe here as this shard's keys are
-  bool reply_awaits_write = false;  // If its current command writes, the reply is held for confirmation.
+  // The server runs its current command. If that writes, the reply is held for confirmation.
+  enum class Reply : std::uint8_t { is_free, awaits_write, is_held };
+  Reply reply = Reply::is_free;
   bool sent_script_since_multi = false;
   bool watching = false;
   bool transaction_asking = false;  // ASKING before MULTI holds for the whole transaction.

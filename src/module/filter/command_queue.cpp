@@ -10,7 +10,7 @@ void note_command(CommandQueue& queue, const Command& command, KeySlots keys) {
   const bool may_write = command.write || command.may_write;
   if (!command.plain) {
     queue.runs_long |= command.script || command.special == Special::debug;
-    queue.asks_first |= command.script || command.name == std::string_view("config|set");
+    queue.asks_first |= may_write || command.name == std::string_view("config|set");
   }
   queue.needs_ownership |= may_write || command.has_keys();
   queue.asks_first |= command.deny_oom && queue.changes && !queue.deny_oom;

@@ -41,7 +41,9 @@ void Fence::close_clients(Whom whom, std::uint64_t except) {
     if (client.id == except || client.primary) continue;
     const ClientState* known = clients_.find(client.id);
     const bool waits = client.blocked && !(known && known->waits_harmlessly());
-    const bool closes = whom == Whom::waiting ? waits : waits || client.pending_output || client.replica;
+    const bool has_run = known && known->reply == ClientState::Reply::is_held;
+    const bool closes = whom == Whom::pending_and_waiting ? waits || client.pending_output || client.replica
+                                                          : waits && (whom == Whom::waiting || !has_run);
     if (closes) close(client);
   }
 }
@@ -117,6 +119,11 @@ void Fence::watch_pause(const core::RoutingTable& table) {
 void Fence::cut_off() {
   ++counters_.cut_offs;
   close_clients(Whom::waiting, 0);
+}
+
+void Fence::cut_off_pending_commands() {
+  ++counters_.cut_offs;
+  close_clients(Whom::waiting_to_run, 0);
 }
 
 }  // namespace vswim::module

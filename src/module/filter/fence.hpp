@@ -59,13 +59,15 @@ class Fence {
   bool window_open() const { return window_.open(); }
   // The lease is gone: whose command waits in the server, and is not judged anew, would run past every check.
   void cut_off();
+  // The same, except for clients whose command has run and whose reply is held. The server's role must not change then.
+  void cut_off_pending_commands();
   // Without another word: one client, or those of the users that `which` chooses.
   void close(const ListedClient& client);
   void close_all(const std::function<bool(const ClientState&, const ListedClient&)>& which);
   const Counters& counters() const { return counters_; }
 
  private:
-  enum class Whom { pending_and_waiting, waiting };
+  enum class Whom { pending_and_waiting, waiting, waiting_to_run };
   void close_clients(Whom whom, std::uint64_t except);
   void shut_down(const Reply& listed);
   static void command_over(Ctx* ctx, void* fence);

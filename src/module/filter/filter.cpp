@@ -70,7 +70,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   if (left_over != Order::none) drop_order_word(*client);
   client->waiting_slot = ClientState::no_slot;
   client->brings_keys = false;
-  client->reply_awaits_write = false;
+  client->reply = ClientState::Reply::is_free;
   inner.outermost(id, call.asking, client->readonly);
   if (std::exchange(client->own_exec, false)) end_own_transaction(*client);  // whatever EXEC was answered
   if (client->own_transaction) {
@@ -202,7 +202,7 @@ bool Filter::passes_at_once(const Call& call) {
     if (!command.confirms_directly || is_set_with_get(call) || call.client.may_be_subscribed ||
         !hooks.lets_through(slot, command.write))
       return false;
-    call.client.reply_awaits_write = command.write;
+    if (command.write) call.client.reply = ClientState::Reply::awaits_write;
   }
   inner.let_through(now);
   fence.served_plain(table);
@@ -231,10 +231,10 @@ void Filter::on_keys(const Call& call) {
   if (keys.slot == ClientState::no_slot) return on_keyless(call);
   if (client.in_transaction && command.no_multi) return;  // the server refuses it
   const Instant now = time_for(command);
-  if (client.in_transaction && !inner.user_script_runs() &&
-      watches.is_interrupted(client, command.write, now))
-    return call.arguments.replace_with(api.names.of("ping"));  // A replica would refuse the command itself.
   Verdict verdict = router.judge_keys(call, keys, now);
+  if (client.in_transaction && (verdict.decision != Decision::serve || situation.native_replica) &&
+      ends_with_nil(call))
+    return call.arguments.replace_with(api.names.of("ping"));
   // That a key has moved is not told while a replica may still have it: after a failover it would be read here again.
   if (verdict.decision == Decision::ask && confirms(client) && !client.in_transaction &&
       !cannot_wait(client) && !hooks.lets_through(static_cast<core::Slot>(keys.slot), false)) {
@@ -272,9 +272,7 @@ void Filter::on_keys(const Call& call) {
 
 void Filter::on_watch(const Call& call, bool is_held) {
   if (foresee(call) == Access::Verdict::refused) return;
-  watches.on_watch(call, situation.server_transactions && confirms(call.client));
-  // A replica serves the WATCH of a READONLY client each time, so starting again would never lead that client to the primary.
-  if (situation.native_replica && !is_held) watches.forget(call.client.id);
+  watches.on_watch(call, situation.native_replica && !is_held);
 }
 
 void Filter::on_keyless(const Call& call) {

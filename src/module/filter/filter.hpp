@@ -105,12 +105,17 @@ class Filter {
   void hang_up(const ClientState& client) { fence.close(list_client(api, ctx, client.id)); }
   void end_own_transaction(ClientState& client) {
     client.end_own_transaction();
-    Watches::end(client);
+    watches.end(client);
     queues.release(queues.of(client.id));
   }
   void end_server_transaction(ClientState& client) {
     client.end_transaction();
     queues.release(queues.of(client.id));
+  }
+  // This is for a command after WATCH that cannot be queued here. Returns true if EXEC will reply nil, so that it does not matter.
+  bool ends_with_nil(const Call& call) {
+    return !inner.user_script_runs() && watches.is_interrupted(call.client, call.command.write,
+                                                               time_for(call.command), !call.client.no_touch);
   }
   // Since 8.1 a module cannot have connections with subscriptions wait.
   bool cannot_wait(const ClientState& client) const;

@@ -59,15 +59,19 @@ void Router::count_key(KeysHereCounter& counter, String* name) {
   if (table_.waiting_keys.contains(text)) counter.waits();
 }
 
-void Router::count_keys(KeysHereCounter& counter, const Command& command, const Arguments& arguments) {
-  if (command.pubsub || command.names_no_key || !command.has_keys()) return;
+std::vector<String*> Router::keys_of(const Command& command, const Arguments& arguments) {
   std::vector<String*> names;
+  if (command.pubsub || command.names_no_key || !command.has_keys()) return names;
   const auto add = [&](int i) { names.push_back(arguments.at(i)); };
   if (!visit_keys(command, arguments, add)) {
     names.clear();
     visit_keys_by_server(arguments, add);
   }
-  for (String* name : names) count_key(counter, name);
+  return names;
+}
+
+void Router::count_keys(KeysHereCounter& counter, const Command& command, const Arguments& arguments) {
+  for (String* name : keys_of(command, arguments)) count_key(counter, name);
 }
 
 // A list or a sorted set that exists is not empty.

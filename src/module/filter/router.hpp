@@ -91,6 +91,7 @@ class Router {
   // `look`: false while the keys cannot be looked up, which holds what depends on them.
   core::Decision decide(const core::RouteQuery& query, const Command& command, const Arguments& arguments,
                         Instant now, bool look = true);
+  std::vector<String*> keys_of(const Command& command, const Arguments& arguments);
   bool finds_a_key(const Command& command, const Arguments& arguments);
   void note_silent(const Command& command, const Arguments& arguments, core::Slot slot);
 

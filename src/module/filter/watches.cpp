@@ -13,72 +13,67 @@ Watches::Watch* Watches::find(const ClientState& client) {
   return found == watches_.end() ? nullptr : &found->second;
 }
 
-void Watches::on_watch(const Call& call, bool keeps_all_keys) {
-  const auto [entry, is_new] = watches_.try_emplace(call.client.id);
-  Watch& watch = entry->second;
-  if (!std::exchange(call.client.watching, true)) {
-    watch.keys.clear();
-    watch.has_failed = watch.lacks_keys = false;
-  } else if (is_new) {
-    watch.lacks_keys = true;
-  }
-  watch.key = call.arguments[1];
-  watch.slot = core::key_slot(watch.key);
-  watch.asking = call.asking;
-  watch.lacks_keys |= !keeps_all_keys;
-  if (watch.lacks_keys) return;
+void Watches::on_watch(const Call& call, bool is_for_reading) {
+  Watch& watch = watches_[call.client.id];
+  if (!std::exchange(call.client.watching, true)) watch = {};
   const int database = table_.policy.has_all_databases ? database_of(api_, call.client.id) : 0;
-  for (int i = 1; i < call.arguments.count; ++i) watch.keys.emplace(database, call.arguments[i]);
+  const WatchedKey watched{call.asking, is_for_reading};
+  for (int i = 1; i < call.arguments.count; ++i)
+    watch.keys.try_emplace({database, std::string(call.arguments[i])}, watched);
 }
 
-bool Watches::is_interrupted(const ClientState& client, bool write, Instant now) {
-  const Watch* watch = find(client);
-  if (watch == nullptr) return false;
+bool Watches::is_interrupted(const ClientState& client, bool write, Instant now, bool can_look) {
+  Watch* watch = find(client);
+  if (watch == nullptr || !table_.policy.routes_by_slot) return false;
   if (watch->has_failed) return true;
-  if (!table_.policy.routes_by_slot || core::serves_as_ever(table_, watch->slot, now)) return false;
-  // When a key is looked up for a client with CLIENT NO-TOUCH, the server reads that client's command, which is not set yet.
-  if (client.no_touch && core::keys_matter(table_, watch->slot)) return false;
-  const Decision decision = router_.decide_watched(client, watch->key, write, watch->asking, now);
-  return decision != Decision::serve && decision != Decision::clusterdown && fail(client);
+  for (const auto& [name, watched] : watch->keys) {
+    const core::Slot slot = core::key_slot(name.second);
+    if (watched.is_for_reading || core::serves_as_ever(table_, slot, now) ||
+        (!can_look && core::keys_matter(table_, slot)))
+      continue;
+    const Decision decision = router_.decide_watched(client, name.second, write, watched.asking, now);
+    if (decision != Decision::serve && decision != Decision::clusterdown)
+      return fail(client, *watch, name.second);
+  }
+  return false;
+}
+
+bool Watches::fail(const ClientState& client) {
+  Watch* watch = find(client);
+  return watch != nullptr && fail(client, *watch, watch->keys.begin()->first.second);
 }
 
 // The server may have refused the WATCH, and it ignores the signal if a watched key had already expired. So its word is needed.
-bool Watches::fail(const ClientState& client) {
-  Watch* watch = find(client);
-  if (watch == nullptr) return false;
-  Strings key(api_);
-  key.add(watch->key);
-  api_.SignalModifiedKey(ctx_, *key.data());
-  watch->has_failed = list_client(api_, ctx_, client.id).watch_has_failed;
-  return watch->has_failed;
-}
-
-bool Watches::knows_all_keys(const ClientState& client) {
-  const Watch* watch = find(client);
-  return watch != nullptr && !watch->lacks_keys;
+bool Watches::fail(const ClientState& client, Watch& watch, std::string_view key) {
+  Strings name(api_);
+  name.add(key);
+  api_.SignalModifiedKey(ctx_, *name.data());
+  watch.has_failed = list_client(api_, ctx_, client.id).watch_has_failed;
+  return watch.has_failed;
 }
 
 // The server notices that a watched key has expired only at its own EXEC, or when it deletes the key.
-void Watches::expire_keys(const Watch& watch) {
-  constexpr int quietly = open_key::read | open_key::no_touch | open_key::no_notify | open_key::no_stats;
-  for (const auto& [database, text] : watch.keys) {
-    Strings name(api_);
-    name.add(text);
-    api_.SelectDb(ctx_, database);
-    if (Key* key = api_.OpenKey(ctx_, *name.data(), quietly)) api_.CloseKey(key);
+void Watches::delete_expired_keys(const Watch& watch) {
+  for (const auto& [name, watched] : watch.keys) {
+    Strings key(api_);
+    key.add(name.second);
+    api_.SelectDb(ctx_, name.first);
+    if (Key* opened = api_.OpenKey(ctx_, *key.data(), open_key::without_a_trace & ~open_key::no_expire))
+      api_.CloseKey(opened);
   }
   api_.SelectDb(ctx_, 0);
 }
 
 bool Watches::is_intact(const ClientState& client, bool write, Instant now) {
   const Watch* watch = find(client);
-  if (watch == nullptr || is_interrupted(client, write, now)) return false;
-  expire_keys(*watch);
+  if (watch == nullptr || is_interrupted(client, write, now, true)) return false;
+  delete_expired_keys(*watch);
   return !list_client(api_, ctx_, client.id).watch_has_failed;
 }
 
 void Watches::end(ClientState& client) {
-  if (std::exchange(client.watching, false)) discard_transaction(client.id);
+  if (client.watching) discard_transaction(client.id);
+  forget(client);
 }
 
 }  // namespace vswim::module

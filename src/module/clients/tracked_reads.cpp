@@ -1,0 +1,52 @@
+#include "module/clients/tracked_reads.hpp"
+
+namespace vswim::module {
+
+void TrackedReads::before_run(std::uint64_t client, const Command* command, const Arguments& arguments) {
+  if (command == nullptr || command->write) return;
+  const bool is_told_of_writes = confirmations_.watches() && !filter_.situation.deaf;
+  for (String* name : filter_.router.keys_of(*command, arguments)) {
+    const std::string& key = *keys_[client].emplace(filter_.api.text(name)).first;
+    has_changed_[key].try_emplace(client, !is_told_of_writes);
+  }
+}
+
+void TrackedReads::on_write(std::string_view key) {
+  const auto found = has_changed_.find(key);
+  if (found == has_changed_.end()) return;
+  for (auto& [client, has_changed] : found->second) has_changed = true;
+}
+
+void TrackedReads::after_reply(Ctx* ctx, std::uint64_t client) {
+  const auto found = keys_.find(client);
+  if (found == keys_.end()) return;
+  const Api& api = filter_.api;
+  for (const std::string& key : found->second) {
+    const Reply tracks(api, api.Call(ctx, "EXISTS", "b", key.data(), key.size()));
+    if (has_changed_[key][client]) due_.emplace_back(api.GetSelectedDb(ctx), key);
+  }
+}
+
+void TrackedReads::forget(std::uint64_t client) {
+  const auto node = keys_.extract(client);
+  if (node.empty()) return;
+  for (const std::string& key : node.mapped()) {
+    const auto readers = has_changed_.find(key);
+    readers->second.erase(client);
+    if (readers->second.empty()) has_changed_.erase(readers);
+  }
+}
+
+void TrackedReads::invalidate() {
+  if (due_.empty()) return;
+  const Api& api = filter_.api;
+  for (const auto& [database, key] : std::exchange(due_, {})) {
+    Strings name(api);
+    name.add(key);
+    api.SelectDb(filter_.ctx, database);
+    api.SignalModifiedKey(filter_.ctx, *name.data());
+  }
+  api.SelectDb(filter_.ctx, 0);
+}
+
+}  // namespace vswim::module

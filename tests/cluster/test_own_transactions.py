@@ -1,0 +1,141 @@
+#!/usr/bin/python3
+"""A transaction that the module runs obeys the same rules as the server's: roles, users, saves, watches and client-side caches."""
+import concurrent.futures
+import itertools
+import threading
+
+import pytest
+
+from harness import Cluster, check, equal, main, wait_until
+from resp import RespError
+from sets import DataSet
+from test_moving_keys import open_slot
+from test_server_transactions import CONFIRMED, check_error, increment
+from test_watch import FOREIGN, KEY, NEIGHBOUR, SLOT, connect, fail_over, move_key, three_servers
+
+pytestmark = [pytest.mark.module_only("a native cluster has no confirmed writes"), pytest.mark.also_on("8.0")]
+
+
+@pytest.fixture
+def cluster():
+    return three_servers()
+
+
+def test_nothing_is_written_on_a_former_primary(cluster):
+    old, _, new = cluster
+    clients = [connect(old, CONFIRMED, "MULTI", *body) for body in (["PUBLISH news x", "FLUSHALL"], ["FUNCTION FLUSH"])]
+    fail_over(old, new)
+    cluster.wait_ok()
+    for client in clients:
+        check_error(client.ask("EXEC"), "EXECABORT Transaction discarded because of: READONLY")
+    equal(old.call("DBSIZE"), 2, "keys at the replica")
+
+
+def test_a_write_after_publish_needs_enough_replicas(cluster):
+    client = connect(cluster[0], CONFIRMED, "MULTI", "PUBLISH news x", f"DEL {KEY}")
+    cluster[0].call("CONFIG", "SET", "min-replicas-to-write", 3)
+    check_error(client.ask("EXEC"), "EXECABORT Transaction discarded because of: NOREPLICAS")
+
+
+def test_saves_and_the_removal_of_users_are_refused(cluster):
+    for command in "BGSAVE", "BGREWRITEAOF", "CONFIG SET maxmemory 0 appendonly yes", "ACL LOAD", "ACL DELUSER somebody":
+        client = connect(cluster[0], CONFIRMED, "MULTI", f"INCR {KEY}")
+        check_error(client.ask(*command.split()), "ERR '")
+        check_error(client.ask("EXEC"), "EXECABORT")
+    equal(connect(cluster[0], CONFIRMED, "MULTI", "CONFIG SET maxmemory 0").ask("EXEC"), ["OK"], "another setting")
+
+
+@pytest.mark.versions("9.1", reason="older servers have no ACL rules for databases")
+def test_a_user_with_a_rule_for_databases_is_routed(cluster):
+    cluster[0].call("ACL", "SETUSER", "narrow", "on", "nopass", "~*", "+@all", "db=0")
+    client = connect(cluster[0], "AUTH narrow any", CONFIRMED, f"WATCH {KEY}")
+    check_error(client.ask("SET", FOREIGN, 1), "MOVED")
+    cluster[0].call("INCR", KEY)
+    equal([increment(client), increment(client)], [None, [2]], "transactions")
+
+
+def test_a_transaction_does_not_outlast_the_cluster():
+    primary = DataSet().start().primary()
+    primary.call("SWIM.CLUSTER", "ENABLE")
+    wait_until(lambda: primary.fields("INFO", "swim")["swim_slots"] == "yes" and primary.ask("SET", KEY, 0) == "OK", "a cluster")
+    client = connect(primary, "MULTI", f"INCR {KEY}")
+    primary.call("CLUSTER", "DISABLE")
+    wait_until(lambda: primary.fields("INFO", "swim")["swim_slots"] == "no", "a set")
+    with pytest.raises(OSError):
+        client.ask("EXEC")
+
+
+def test_every_watched_key_counts(cluster):
+    source, target, _ = cluster
+    source.call("EVAL", "for i = 1, 20000 do redis.call('SET', KEYS[1] .. i, 1) end", 1, KEY)  # They take a while to delete.
+    client = connect(source, "WATCH {b}missing", "WATCH {c}stays", "MULTI", "INCR {c}stays")
+    source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", target.id())
+    wait_until(lambda: target.ask("SET", "{b}missing", 1) == "OK", "the slot has moved")
+    equal(client.ask("EXEC"), None, "EXEC")
+
+
+def test_a_no_touch_client_watches_in_a_slot_that_moves(cluster):
+    source, target, _ = cluster
+    open_slot(SLOT, source, target)
+    equal(increment(connect(source, "CLIENT NO-TOUCH on", f"WATCH {KEY}")), [1], "a key that is still here")
+    move_key(NEIGHBOUR, source, target)
+    equal(increment(connect(source, "CLIENT NO-TOUCH on", f"WATCH {NEIGHBOUR}", f"WATCH {KEY}")), None, "a key that has left")
+
+
+def test_a_slow_script_keeps_its_asking(cluster):
+    source, target, _ = cluster
+    open_slot(SLOT, source, target)
+    target.call("CONFIG", "SET", "busy-reply-threshold", 10)
+    script = "local t = os.clock() repeat until os.clock() - t > 0.5 return redis.call('INCR', KEYS[1])"
+    client, other = connect(target), connect(target)
+    client.send(["ASKING"], ["EVAL", script, 1, "{b}new"])
+    wait_until(lambda: "BUSY" in str(other.ask("PING")) or target.ask("CLUSTER", "COUNTKEYSINSLOT", SLOT) == 1, "the script runs")
+    equal([client.read(), client.read()], ["OK", 1], "replies")
+
+
+@pytest.mark.parametrize("inside", [["SET", KEY, 1], ["EVAL", "return 1", 0]], ids=["own_write", "script"])
+def test_an_invalidation_follows_a_reply_that_has_waited(cluster, inside):
+    primary = cluster[0]
+    listener = connect(primary)
+    listener_id = listener.call("CLIENT", "ID")
+    listener.call("SUBSCRIBE", "__redis__:invalidate")
+    client = connect(primary, CONFIRMED, f"CLIENT TRACKING on REDIRECT {listener_id}", "MULTI", f"GET {KEY}")
+    equal(client.pipeline([inside, ["EXEC"]])[-1][0], "0", "what the client caches")
+    writes_itself = inside[0] == "SET"
+    if not writes_itself:
+        primary.call("SET", KEY, 1)
+    for _ in range(1 + writes_itself):  # The server's own comes before the reply.
+        equal(listener.read()[-1], [KEY], "an invalidation")
+
+
+@pytest.mark.parametrize("hand_over", ["failover", "shutdown"])
+def test_a_planned_failover_leaves_no_write_unconfirmed(hand_over):
+    old, new, spare = servers = Cluster(3, config={"swim.min-sync-replicas": 1}).start()
+    servers.create_small([old], [(new, old), (spare, old)])
+    wait_until(lambda: old.ask("SET", KEY, 0) == "OK", "writes are confirmed")
+    transaction = [["MULTI"], ["INCR", KEY], ["EXEC"]]
+    forms, running = [[["INCR", KEY]], transaction, [["WATCH", NEIGHBOUR], *transaction]], threading.Barrier(4, timeout=30)
+
+    def count_until_refused(commands):
+        client = connect(old)
+        for count in itertools.count():
+            if count == 10:
+                running.wait()
+            try:
+                reply = client.pipeline(commands)[-1]
+            except OSError:
+                return count
+            if reply is None or isinstance(reply, RespError):
+                check("UNCONFIRMED" not in str(reply), f"{commands}: {reply}")
+                return count
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        counts = [pool.submit(count_until_refused, commands) for commands in forms]
+        running.wait()
+        new.call("CLUSTER", "FAILOVER") if hand_over == "failover" else old.terminate()
+    successor = wait_until(lambda: next((s for s in (new, spare) if s.role() == "master"), None), "a new primary")
+    equal(int(wait_until(lambda: successor.call("GET", KEY), "GET")), sum(count.result() for count in counts), "the counter")
+
+
+if __name__ == "__main__":
+    main()
