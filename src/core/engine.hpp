@@ -12,6 +12,7 @@
 
 #include "base/address.hpp"
 #include "base/ids.hpp"
+#include "base/time.hpp"
 #include "core/protocol/reply.hpp"
 #include "core/registers/data_version.hpp"
 #include "core/registers/server_address.hpp"

@@ -72,7 +72,11 @@ class Host {
   void before_sleep();
   int answer_waiting(Ctx* ctx) {
     fence_.look_behind(core_.routing());
-    return waiting_.answer(ctx);
+    const ClientState* client = clients_.find(api_.GetClientId(ctx));
+    const bool before = std::exchange(api_.may_open_keys, client == nullptr || !client->no_touch);
+    const int status = waiting_.answer(ctx);
+    api_.may_open_keys = before;
+    return status;
   }
   void command_ran(const CommandResult& result) { usage_.on_result(result, engine_.replicas()); }
   void client_connected(std::uint64_t client) { access_.connected(clients_.connect(client)); }

@@ -31,6 +31,11 @@ def test_a_key_moves_only_to_a_server_that_knows_its_type(cluster):
     equal(wait_until(lambda: with_module.call("TYPE", KEY), "the slot is served"), "doc-Type1", "the key's type")
 
 
+def test_a_blocking_command_is_kept_out_of_a_transaction_of_the_module(cluster):
+    replies = cluster[0].connect().pipeline([["MULTI"], ["DOC.WAIT", KEY], ["EXEC", "NX", KEY]])
+    check(str(replies[-1]).startswith("EXECABORT"), f"EXEC is refused: {replies}")
+
+
 def test_a_blocked_client_disconnects_or_is_redirected(cluster):
     source, target, _ = cluster
 

@@ -37,12 +37,36 @@ def test_a_write_after_publish_needs_enough_replicas(cluster):
     check_error(client.ask("EXEC"), "EXECABORT Transaction discarded because of: NOREPLICAS")
 
 
-def test_saves_and_the_removal_of_users_are_refused(cluster):
-    for command in "BGSAVE", "BGREWRITEAOF", "CONFIG SET maxmemory 0 appendonly yes", "ACL LOAD", "ACL DELUSER somebody":
+def test_a_script_that_declares_writes_needs_memory(cluster):
+    client = connect(cluster[0], CONFIRMED, "MULTI", f"DEL {NEIGHBOUR}")
+    client.call("EVAL", "#!lua\nreturn redis.call('INCR', KEYS[1])", 1, KEY)
+    cluster[0].call("CONFIG", "SET", "maxmemory", 1)
+    check_error(client.ask("EXEC"), "EXECABORT Transaction discarded because of: OOM")
+    equal(cluster[0].call("GET", NEIGHBOUR), "0", "the value")
+
+
+def test_a_watched_key_expires_during_a_pause(cluster):
+    primary = cluster[0]
+    client = connect(primary, CONFIRMED, f"PEXPIRE {NEIGHBOUR} 1000")
+    alive = client.pipeline([["WATCH", NEIGHBOUR], ["EXISTS", NEIGHBOUR], ["MULTI"], ["GET", KEY]])[1]
+    primary.call("CLIENT", "PAUSE", 60_000, "WRITE")
+    wait_until(lambda: primary.call("EXISTS", NEIGHBOUR) == 0, "the key has expired")
+    check(client.ask("EXEC") is None or not alive, "EXEC replies nil")
+
+
+def test_saves_and_commands_that_end_connections_are_refused(cluster):
+    for command in "BGSAVE", "BGREWRITEAOF", "CONFIG SET maxmemory 0 appendonly yes", "ACL LOAD", "ACL DELUSER x", "CLIENT KILL ID 1":
         client = connect(cluster[0], CONFIRMED, "MULTI", f"INCR {KEY}")
         check_error(client.ask(*command.split()), "ERR '")
         check_error(client.ask("EXEC"), "EXECABORT")
     equal(connect(cluster[0], CONFIRMED, "MULTI", "CONFIG SET maxmemory 0").ask("EXEC"), ["OK"], "another setting")
+
+
+def test_a_script_does_not_run_if_another_command_was_refused(cluster):
+    script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, KEY]
+    for refused in ["INCR"], ["NOSUCH"], ["RESET", "x"], ["INCR", FOREIGN]:
+        check_error(connect(cluster[0], CONFIRMED).pipeline([["MULTI"], script, refused, ["EXEC"]])[-1], "EXECABORT")
+    equal(cluster[0].call("GET", KEY), "0", "the value")
 
 
 @pytest.mark.versions("9.1", reason="older servers have no ACL rules for databases")
@@ -74,10 +98,14 @@ def test_every_watched_key_counts(cluster):
     equal(client.ask("EXEC"), None, "EXEC")
 
 
+@pytest.mark.also_on("8.1")
 def test_a_no_touch_client_watches_in_a_slot_that_moves(cluster):
     source, target, _ = cluster
     open_slot(SLOT, source, target)
     equal(increment(connect(source, "CLIENT NO-TOUCH on", f"WATCH {KEY}")), [1], "a key that is still here")
+    client = connect(source, CONFIRMED, "CLIENT NO-TOUCH on", f"WATCH {KEY}")
+    script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, KEY]
+    equal(client.pipeline([["MULTI"], script, ["EXEC"]])[-1], [2], "a confirmed script")
     move_key(NEIGHBOUR, source, target)
     equal(increment(connect(source, "CLIENT NO-TOUCH on", f"WATCH {NEIGHBOUR}", f"WATCH {KEY}")), None, "a key that has left")
 

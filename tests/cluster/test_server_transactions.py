@@ -103,6 +103,7 @@ def test_conditions_of_exec(cluster, runner_config):
     equal(increment(client, "ifeq", KEY, 0, "IFNE", "{b}none", 0, "NX", "{b}none", "XX", "{b}list"), [1], "all conditions hold")
     check_error(increment(client, "IFNE", "{b}list", "x"), "EXECABORT Transaction discarded because of: WRONGTYPE")
     check_error(increment(client, "IFEQ", KEY), "EXECABORT")
+    check_error(increment(connect(server, f"WATCH {KEY}"), "XX", KEY), "EXECABORT")
     check_error(increment(client, "NX", FOREIGN), "CROSSSLOT")
     check_error(client.pipeline([["MULTI"], ["EXEC", "NX", FOREIGN]])[-1], "MOVED")
     server.call("ACL", "SETUSER", "narrow", "on", "nopass", f"~{KEY}", "+@all")

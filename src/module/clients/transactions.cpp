@@ -165,26 +165,24 @@ bool Transactions::waits(std::uint64_t id) {
   return client && client->own_transaction && !client->aborted && decide(*client) == core::Decision::hold;
 }
 
-// Memory, role, disk and replicas are the same for all of them: asked for the first of each kind, where the
-// server would not refuse the first that changes something.
+// Memory, role, disk and replicas are the same for all commands, so one dry run tells. It uses a stand-in, because the server checks
+// most of that only for commands that scripts may run.
 std::string Transactions::standing_refusal(Ctx* ctx, CommandQueue& queue) {
-  bool first = true, write = true, oom = true;
   if (!queue.asks_first) return {};
-  const bool is_replica = (api_.GetContextFlags(ctx) & context_flag::replica) != 0;
-  for (const auto& queued : queue.commands) {
-    const Command* command = queued.command;
-    if (!command) continue;
-    // The server checks its role only for commands that scripts may run.
-    if (command->write && is_replica) return "READONLY You can't write against a read only replica.";
-    if (!first && !(write && command->write) && !(oom && command->deny_oom)) continue;
-    const Answer refusal = run_as_.refusal_of(ctx, &queue.words[queued.first], queued.count);
-    if (refusal.error().starts_with("NOPERM")) continue;
-    if (!refusal.error().empty()) return std::string(refusal.error());
-    first = false;
-    write &= !command->write || command->noscript;
-    oom &= !command->deny_oom;
+  const auto& first = queue.commands.front();
+  const Answer refusal = run_as_.refusal_of(ctx, &queue.words[first.first], first.count);
+  if (!refusal.error().empty() && !refusal.error().starts_with("NOPERM")) return std::string(refusal.error());
+  unsigned checks = 0;
+  for (const auto& entry : queue.commands) {
+    if (entry.command) checks |= filter_.router.checks_of(*entry.command, queue.arguments_of(api_, entry));
   }
-  return {};
+  if ((checks & Checks::write) == 0) return {};
+  if ((api_.GetContextFlags(ctx) & context_flag::replica) != 0)
+    return "READONLY You can't write against a read only replica.";
+  const Answer of_write(api_, (checks & Checks::deny_oom) != 0
+                                  ? api_.Call(ctx, "RESTORE", "cccDMS", "", "0", "")
+                                  : api_.Call(ctx, "UNLINK", "cDS", ""));
+  return std::string(of_write.error());
 }
 
 void Transactions::exec(Ctx* ctx, std::uint64_t id) {
@@ -226,7 +224,8 @@ void Transactions::run_uninterrupted(Ctx* ctx, const std::function<void()>& work
 
 bool Transactions::runs_long(std::uint64_t id) {
   ClientState* client = clients_.find(id);
-  return client && filter_.queues.of(id).runs_long && decide(*client) == core::Decision::serve;
+  return client && !client->aborted && filter_.queues.of(id).runs_long &&
+         decide(*client) == core::Decision::serve;
 }
 
 // The transaction is over for its client, whatever becomes of it.

@@ -138,6 +138,10 @@ std::string ClusterScan::type_of(Ctx* ctx, String* name, Key* key) const {
 
 bool ClusterScan::wanted(Ctx* ctx, const std::string& key, const ScanRequest& request) const {
   if (request.pattern && !glob_matches(*request.pattern, key)) return false;
+  if (!api_.may_open_keys) {
+    const Reply type(api_, api_.Call(ctx, "TYPE", "b", key.data(), key.size()));
+    return request.type ? equal_ignoring_case(type.text(), *request.type) : type.text() != "none";
+  }
   String* name = api_.make(key);
   Key* opened = api_.OpenKey(ctx, name, open_key::without_a_trace);
   bool wants = opened && api_.GetExpire(opened) != 0;  // 0: it has expired, and was not removed yet

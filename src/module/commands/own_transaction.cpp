@@ -90,22 +90,23 @@ void queue(Filter& filter, const Call& call) {
 
 std::string why_module_cannot_run(const Filter& filter, const Command& command, const Arguments& arguments) {
   if (command.plain) return {};
-  // Before 8.1 a server frees a client at once when a module's call kills it, and crashes if that client runs the transaction.
-  constexpr int frees_it_later = 0x00080100;
   const std::string_view name = command.name;
-  const bool may_end_connection = name == "acl|load" || name == "acl|deluser" ||
-                                  (name == "client|kill" && filter.api.GetServerVersion() < frees_it_later);
+  // The server may crash if a module's call ends the connection for which it runs.
+  const bool may_end_connection = name == "acl|load" || name == "acl|deluser" || name == "client|kill";
   const bool selects = command.special == Special::select && filter.table.policy.has_all_databases;
   // The server puts a fork off only in its own EXEC. Here the file would have a part of the transaction.
   bool forks = name == "bgsave" || name == "bgrewriteaof";
   for (int i = 2; name == "config|set" && i < arguments.count; i += 2)
     forks |= arguments.has(i, "appendonly");
-  if (!forks && !selects && !may_end_connection && !belongs_to_connection(name)) return {};
+  const bool blocks =
+      command.of_module && command.blocking;  // The server would crash, since it does not see the MULTI.
+  if (!forks && !blocks && !selects && !may_end_connection && !belongs_to_connection(name)) return {};
   std::string shown = command.name;
   std::ranges::replace(shown, '|', ' ');
   return "ERR '" + shown +
-         (forks ? "' would save a part of this transaction: send it after EXEC"
-                : "' concerns the connection and is not run inside of a transaction");
+         (forks    ? "' would save a part of this transaction: send it after EXEC"
+          : blocks ? "' may block, and cannot be part of this transaction"
+                   : "' concerns the connection and is not run inside of a transaction");
 }
 
 void begin_own_transaction(Filter& filter, const Call& call) {
@@ -123,6 +124,7 @@ void in_own_transaction(Filter& filter, const Call& call) {
     case Special::discard: return filter.replacement.order(call, Order::discard, call.command.checks);
     case Special::quit: return;
     case Special::reset:
+      call.client.aborted = true;  // in case the server refuses it
       if (call.arguments.count == 1) filter.end_own_transaction(call.client);
       return void(before_reset(filter, call));
     default: return queue(filter, call);

@@ -140,7 +140,8 @@ bool before_unwatch(Filter& filter, const Call& call) {
 
 bool before_multi(Filter& filter, const Call& call) {
   const ClientState& client = call.client;
-  const bool cannot_look_for_keys = client.no_touch && client.watching;  // in the filter
+  const bool cannot_look_for_keys =
+      client.no_touch && filter.watches.has_moving_key(client);  // in the filter
   begin_transaction(filter, call,
                     !filter.situation.server_transactions || filter.confirms(client) || cannot_look_for_keys);
   return true;
@@ -208,7 +209,12 @@ bool before_exec(Filter& filter, const Call& call) {
   };
   if (call.arguments.count != 1) {  // The module evaluates conditions, whose keys may be in any slot.
     if (takes_over()) return true;
-    abort_exec(filter, call, now);
+    const std::string text =
+        std::string(discarded_prefix) +
+        "conditions work neither after WATCH nor with commands that only the server can run";
+    parse_exec_conditions(call.arguments.words())
+        ? refuse_exec(filter, call, queue, {Decision::tryagain, text}, now)
+        : abort_exec(filter, call, now);
   } else if (!filter.inner
                   .user_script_runs()) {  // During a script, the server aborts the transaction with BUSY.
     const Verdict verdict = judge_exec(filter, client, queue, now);

@@ -272,7 +272,7 @@ void Filter::on_keys(const Call& call) {
 
 void Filter::on_watch(const Call& call, bool is_held) {
   if (foresee(call) == Access::Verdict::refused) return;
-  watches.on_watch(call, situation.native_replica && !is_held);
+  watches.on_watch(call, situation.native_replica && !is_held, confirms(call.client));
 }
 
 void Filter::on_keyless(const Call& call) {

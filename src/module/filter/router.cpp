@@ -245,7 +245,9 @@ Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
   const bool look = !call.arguments.filter || !client.no_touch;
   // Since 9.0 the keys of a transaction are looked for when EXEC comes.
   const bool is_queued = client.own_transaction || (client.in_transaction && situation_.server_transactions);
-  const bool later = call.arguments.filter && is_queued && api_.GetServerVersion() >= several_databases;
+  const bool later = call.arguments.filter && is_queued && api_.GetServerVersion() >= several_databases &&
+                     call.command.special != Special::migrate &&
+                     !leaves_database(call.command, call.arguments);
   Decision decision = Decision::crossslot;
   const bool nobodys =
       table_.owner[slot] == core::RoutingTable::unowned && table_.outside_of(slot) == nullptr;

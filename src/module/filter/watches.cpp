@@ -1,5 +1,7 @@
 #include "module/filter/watches.hpp"
 
+#include <algorithm>
+
 #include "core/routing/open_slots.hpp"
 #include "module/server_api/client_list.hpp"
 #include "module/server_api/databases.hpp"
@@ -13,13 +15,23 @@ Watches::Watch* Watches::find(const ClientState& client) {
   return found == watches_.end() ? nullptr : &found->second;
 }
 
-void Watches::on_watch(const Call& call, bool is_for_reading) {
+void Watches::on_watch(const Call& call, bool is_for_reading, bool module_runs) {
   Watch& watch = watches_[call.client.id];
   if (!std::exchange(call.client.watching, true)) watch = {};
   const int database = table_.policy.has_all_databases ? database_of(api_, call.client.id) : 0;
-  const WatchedKey watched{call.asking, is_for_reading};
-  for (int i = 1; i < call.arguments.count; ++i)
-    watch.keys.try_emplace({database, std::string(call.arguments[i])}, watched);
+  for (int i = 1; i < call.arguments.count; ++i) {
+    Name name{database, call.arguments[i]};
+    const WatchedKey watched{call.asking, is_for_reading,
+                             module_runs && !call.client.no_touch && exists(name, false)};
+    watch.keys.emplace(std::move(name), watched);
+  }
+}
+
+bool Watches::has_moving_key(const ClientState& client) {
+  const Watch* watch = find(client);
+  return watch != nullptr && std::ranges::any_of(watch->keys, [&](const auto& entry) {
+           return core::keys_matter(table_, core::key_slot(entry.first.second));
+         });
 }
 
 bool Watches::is_interrupted(const ClientState& client, bool write, Instant now, bool can_look) {
@@ -52,22 +64,25 @@ bool Watches::fail(const ClientState& client, Watch& watch, std::string_view key
   return watch.has_failed;
 }
 
-// The server notices that a watched key has expired only at its own EXEC, or when it deletes the key.
-void Watches::delete_expired_keys(const Watch& watch) {
-  for (const auto& [name, watched] : watch.keys) {
-    Strings key(api_);
-    key.add(name.second);
-    api_.SelectDb(ctx_, name.first);
-    if (Key* opened = api_.OpenKey(ctx_, *key.data(), open_key::without_a_trace & ~open_key::no_expire))
-      api_.CloseKey(opened);
-  }
+// With `deletes`, a key that has expired is deleted if that is allowed now.
+bool Watches::exists(const Name& name, bool deletes) {
+  Strings key(api_);
+  key.add(name.second);
+  api_.SelectDb(ctx_, name.first);
+  const bool found =
+      has_key(api_, ctx_, *key.data(), open_key::without_a_trace & ~(deletes ? open_key::no_expire : 0));
   api_.SelectDb(ctx_, 0);
+  return found;
 }
 
+// The server notices that a watched key has expired only at its own EXEC, or when it deletes the key, which it may not do during a
+// pause.
 bool Watches::is_intact(const ClientState& client, bool write, Instant now) {
   const Watch* watch = find(client);
   if (watch == nullptr || is_interrupted(client, write, now, true)) return false;
-  delete_expired_keys(*watch);
+  for (const auto& [name, watched] : watch->keys) {
+    if (!exists(name, true) && watched.existed) return false;
+  }
   return !list_client(api_, ctx_, client.id).watch_has_failed;
 }
 

@@ -22,12 +22,13 @@ class Watches {
       : api_(api), ctx_(ctx), table_(table), router_(router) {}
 
   // `is_for_reading` is true where a replica serves the WATCH of a READONLY client. It does so each time, so starting again would
-  // never lead that client to the primary.
-  void on_watch(const Call& call, bool is_for_reading);
+  // never lead that client to the primary. `module_runs` is true if the module is going to run the transaction.
+  void on_watch(const Call& call, bool is_for_reading, bool module_runs);
   void forget(std::uint64_t client) { watches_.erase(client); }
   void forget(ClientState& client) {
     if (std::exchange(client.watching, false)) forget(client.id);
   }
+  bool has_moving_key(const ClientState& client);  // in a slot that moves key by key
   // Returns true if a watched key cannot be used here now, in which case the watch has failed for good. Without `can_look`, keys
   // in slots that move key by key are passed over.
   bool is_interrupted(const ClientState& client, bool write, Instant now, bool can_look);
@@ -42,14 +43,16 @@ class Watches {
   struct WatchedKey {
     bool asking = false;
     bool is_for_reading = false;
+    bool existed = false;  // It is only known if the module is going to run the transaction.
   };
+  using Name = std::pair<int, std::string>;  // a database and a key
   struct Watch {
-    std::map<std::pair<int, std::string>, WatchedKey> keys;  // by database and name
+    std::map<Name, WatchedKey> keys;
     bool has_failed = false;
   };
   Watch* find(const ClientState& client);
   bool fail(const ClientState& client, Watch& watch, std::string_view key);
-  void delete_expired_keys(const Watch& watch);
+  bool exists(const Name& name, bool deletes);
 
   const Api& api_;
   Ctx* ctx_;

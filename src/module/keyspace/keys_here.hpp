@@ -10,6 +10,9 @@
 
 namespace vswim::module {
 
+// `flags` are those of OpenKey.
+bool has_key(const Api& api, Ctx* ctx, String* name, int flags);
+
 class KeysHereCounter {
  public:
   KeysHereCounter(const Api& api, Ctx* ctx, bool moves_keys) : api_(api), ctx_(ctx) {

@@ -272,6 +272,8 @@ struct Api {
 #undef VSWIM_DECLARE
   CallReply* (*CallUncounted)(Ctx*, const char*, const char*, ...) = nullptr;
   mutable int calls = 0;  // of this module that are under way: the filter is asked about their commands, too
+  // Valkey 8.1.1 crashes if a key is opened for a client with CLIENT NO-TOUCH while no command runs. A call is safe.
+  mutable bool may_open_keys = true;
   CommandNames names;
   bool gives_own_words = false;  // a command of this module's has the server's own list (requirements.hpp)
 
