@@ -27,7 +27,8 @@ CAUSES = {  # and the heap in MB, in the order of the page
 }
 REQUESTS = {
     "GET": "GET", "SET": "SET", "MSET": "MSET of 10 keys", "MULTI": "MULTI, SET, GET, EXEC", "BLPOP": "RPUSH, then BLPOP",
-    "PUBLISH": "PUBLISH to nobody", "EVAL": "EVAL that reads a key",
+    "PUBLISH": "PUBLISH to nobody", "EVAL": "EVAL that reads a key", "WATCH": "the same after WATCH",
+    "SCRIPT": "MULTI, EVAL, EXEC",
 }  # fmt: skip
 OWNERS = {"kernel": "the kernel", "libraries": "libraries", "server": "the server's code", "module": "the module's code"}
 WAYS = {"plain": "native", "module": "valkey-swim", "confirmed": "valkey-swim, confirmed writes"}
@@ -72,6 +73,14 @@ def commands():
         native, module = (row[which]["ns"] / 1000 for which in ("native", "module"))
         rows.setdefault(row["command"], []).append(f"{native:.1f}, {module:.1f}: {row['module']['ratio']:.2f}")
     head = ["request", "8.0", "8.0, pipelined", "9.1", "9.1, pipelined"]
+    return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
+
+
+def transactions() -> str:
+    rows: dict[str, list[str]] = {}
+    for timed, counted in zip(results("transactions")["rows"], results("transaction_instructions")["rows"], strict=True):
+        rows.setdefault(timed["command"], []).append(f"{timed['module']['ratio']:.2f} ({counted['module']['ratio']:.2f})")
+    head = ["transaction", "8.0", "8.0, pipelined", "9.1", "9.1, pipelined"]
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
 
 
@@ -205,7 +214,7 @@ def kills() -> str:
     return table(["lost at one moment", "valkey-swim", "native"], *rows)
 
 
-TABLES = (failover, kills, sentinel, commands, alone, pipelined, servers, idle, confirmed, durability, sizes, reshard)
+TABLES = (failover, kills, sentinel, commands, transactions, alone, pipelined, servers, idle, confirmed, durability, sizes, reshard)
 
 
 def main():
