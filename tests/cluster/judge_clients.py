@@ -91,7 +91,7 @@ class Worker:
             self.drop(address)  # UNCONFIRMED ends the connection from server 9.0 on
             if said.startswith("UNCONFIRMED"):
                 return UNKNOWN, said, sent, replied, address
-            if not NOT_NOW.match(said):
+            if not NOT_NOW.match(said) and ["NOSUCH"] not in commands:
                 raise AssertionError(f"{address} says to {commands}: {said}")
             return REFUSED, said, sent, replied, address
         return REFUSED, f"redirected again and again: {said}", sent, replied, address

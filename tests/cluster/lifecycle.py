@@ -40,6 +40,7 @@ REMEDY_LIMIT_S, REMEDIES_MAX = 10, 8
 
 class Jobs(Subject):
     kind = "jobs"
+    ADD = "return redis.call('SADD', KEYS[1], ARGV[1])"
     LOOK = "#!lua\nreturn redis.call('SMEMBERS', KEYS[1])"  # It is declared to write, so that only a primary runs it.
 
     def __init__(self, slot):
@@ -57,7 +58,9 @@ class Jobs(Subject):
             self.added += 1
             add = ["SADD", self.key, self.added]
             transaction = [["MULTI"], add, ["EXEC"]]
-            commands = worker.rng.choice([[add], transaction, [["WATCH", self.key], *transaction]])
+            scripted = [["MULTI"], ["EVAL", self.ADD, 1, self.key, self.added], ["EXEC"]]
+            aborted = [*scripted[:2], ["NOSUCH"], ["EXEC"]]
+            commands = worker.rng.choice([[add], [add], transaction, [["WATCH", self.key], *transaction], scripted, aborted])
             self.do(worker, "add", self.added, *commands)
 
     def looks_since(self, moment):
