@@ -37,6 +37,20 @@ def test_a_write_after_publish_needs_enough_replicas(cluster):
     check_error(client.ask("EXEC"), "EXECABORT Transaction discarded because of: NOREPLICAS")
 
 
+def test_nothing_runs_before_a_write_that_is_refused(cluster):
+    client = connect(cluster[0], CONFIRMED, "MULTI", "SWIM.STATUS", "ACL SETUSER somebody", f"INCR {KEY}")
+    cluster[0].call("CONFIG", "SET", "min-replicas-to-write", 3)
+    check_error(client.ask("EXEC"), "EXECABORT Transaction discarded because of: NOREPLICAS")
+    equal(cluster[0].call("ACL", "USERS"), ["default"], "users")
+
+
+def test_reads_go_on_without_enough_replicas(cluster):
+    primary = cluster[0]
+    equal(increment(connect(primary, CONFIRMED)), [1], "a confirmed write")
+    primary.call("CONFIG", "SET", "swim.min-sync-replicas", 2)
+    equal(connect(primary, "MULTI", f"PTTL {KEY}", f"GET {KEY}").ask("EXEC"), [-1, "1"], "EXEC")
+
+
 def test_a_script_that_declares_writes_needs_memory(cluster):
     client = connect(cluster[0], CONFIRMED, "MULTI", f"DEL {NEIGHBOUR}")
     client.call("EVAL", "#!lua\nreturn redis.call('INCR', KEYS[1])", 1, KEY)
@@ -108,6 +122,21 @@ def test_a_no_touch_client_watches_in_a_slot_that_moves(cluster):
     equal(client.pipeline([["MULTI"], script, ["EXEC"]])[-1], [2], "a confirmed script")
     move_key(NEIGHBOUR, source, target)
     equal(increment(connect(source, "CLIENT NO-TOUCH on", f"WATCH {NEIGHBOUR}", f"WATCH {KEY}")), None, "a key that has left")
+
+
+def test_exec_after_watch_is_not_redirected(cluster):
+    source, target, _ = cluster
+    client = connect(source, CONFIRMED, f"WATCH {KEY}", "MULTI", f"INCR {NEIGHBOUR}")
+    open_slot(SLOT, source, target)
+    move_key(NEIGHBOUR, source, target)
+    check_error(client.ask("EXEC"), "EXECABORT Transaction discarded because of: ASK")
+
+
+@pytest.mark.also_on("8.1")
+def test_a_tracked_read_does_not_fail_a_watch():
+    primary = DataSet(config={"swim.min-sync-replicas": 1}).start().primary()
+    wait_until(lambda: primary.ask("SET", KEY, 0) == "OK", "writes are confirmed")
+    equal(increment(connect(primary, "CLIENT TRACKING on", f"WATCH {KEY}", f"GET {KEY}")), [1], "EXEC")
 
 
 def test_a_slow_script_keeps_its_asking(cluster):

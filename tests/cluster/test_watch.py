@@ -75,6 +75,8 @@ def test_exec_replies_nil_after_its_slot_has_moved(cluster):
 def test_exec_replies_nil_while_writes_are_paused(cluster):
     client = before_exec(cluster[0])
     cluster[0].call("CLIENT", "PAUSE", 60_000, "WRITE")
+    reader = connect(cluster[0], f"WATCH {KEY}", "MULTI")
+    equal(reader.pipeline([["EVAL_RO", "return 1", 1, KEY], ["EXEC"]])[-1], [1], "a script that only reads")
     equal(client.ask("EXEC"), None, "EXEC")
     cluster[0].call("CLIENT", "UNPAUSE")
     equal(cluster[0].call("GET", KEY), "0", "the value")

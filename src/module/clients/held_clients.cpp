@@ -138,11 +138,23 @@ bool HeldClients::confirms(Held& held) const {
 bool HeldClients::reads_what_lasts(Held& held) const {
   auto& words = held.words.list;
   const int count = static_cast<int>(words.size());
-  const Command* command = words.empty() ? nullptr : run_as_.find(words.data(), count);
-  if (!command || command->write || command->may_write || command->script) return false;
-  if (!command->confirms_directly) return false;
-  const auto slot = filter_.router.slots_of(*command, {api_, nullptr, count, words.data()}).slot;
-  return slot != ClientState::no_slot && !confirmations_.may_be_lost(static_cast<core::Slot>(slot));
+  const auto only_reads = [](const Command* command) {
+    return command != nullptr && !command->write && !command->may_write && command->confirms_directly;
+  };
+  const auto lasts = [&](std::int32_t slot) {
+    return slot != ClientState::no_slot && !confirmations_.may_be_lost(static_cast<core::Slot>(slot));
+  };
+  if (words.empty()) {
+    const CommandQueue& queue = filter_.queues.of(held.client);
+    const auto is_plain_read = [&](const auto& entry) {
+      return only_reads(entry.command) && entry.command->plain;
+    };
+    return queue.commands.empty() ||
+           (lasts(queue.slot) && std::ranges::all_of(queue.commands, is_plain_read));
+  }
+  const Command* command = run_as_.find(words.data(), count);
+  return only_reads(command) &&
+         lasts(filter_.router.slots_of(*command, {api_, nullptr, count, words.data()}).slot);
 }
 
 bool HeldClients::lacks_replicas(const Held& held) {

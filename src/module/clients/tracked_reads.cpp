@@ -4,10 +4,12 @@ namespace vswim::module {
 
 void TrackedReads::before_run(std::uint64_t client, const Command* command, const Arguments& arguments) {
   if (command == nullptr || command->write) return;
-  const bool is_told_of_writes = confirmations_.watches() && !filter_.situation.deaf;
+  // The server tells of writes only from the first confirmation on. Where it never does, invalidating every key that was read would
+  // make every WATCH on it fail.
+  const bool may_change_unseen = !confirmations_.watches() && !filter_.situation.deaf;
   for (String* name : filter_.router.keys_of(*command, arguments)) {
     const std::string& key = *keys_[client].emplace(filter_.api.text(name)).first;
-    has_changed_[key].try_emplace(client, !is_told_of_writes);
+    has_changed_[key].try_emplace(client, may_change_unseen);
   }
 }
 

@@ -47,6 +47,11 @@ bool is_standing(std::string_view error) {
 
 }  // namespace
 
+std::string error_after_watch(const Verdict& verdict) {
+  const bool redirects = verdict.decision == core::Decision::moved || verdict.decision == core::Decision::ask;
+  return redirects ? std::string(discarded_prefix) + verdict.text : verdict.text;
+}
+
 std::string changed_acl_text(std::string_view refusal) {
   std::string_view reason = "no permission";
   if (refusal.find("permissions to run") != std::string_view::npos) {
@@ -171,7 +176,7 @@ std::string Transactions::standing_refusal(Ctx* ctx, CommandQueue& queue) {
   if (!queue.asks_first) return {};
   const auto& first = queue.commands.front();
   const Answer refusal = run_as_.refusal_of(ctx, &queue.words[first.first], first.count);
-  if (!refusal.error().empty() && !refusal.error().starts_with("NOPERM")) return std::string(refusal.error());
+  if (is_standing(refusal.error())) return std::string(refusal.error());
   unsigned checks = 0;
   for (const auto& entry : queue.commands) {
     if (entry.command) checks |= filter_.router.checks_of(*entry.command, queue.arguments_of(api_, entry));
@@ -270,6 +275,7 @@ bool Transactions::run_all(Ctx* ctx, CommandQueue& queue, std::uint64_t id, bool
     outcomes.is_nil = !filter_.watches.is_intact(*client, queue.changes, now);
     filter_.watches.end(*client);
     if (outcomes.is_nil) return true;
+    verdict.text = error_after_watch(verdict);
   }
   if (verdict.decision != core::Decision::serve) {
     outcomes.error = std::move(verdict.text);

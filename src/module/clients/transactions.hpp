@@ -85,6 +85,9 @@ class Transactions {
   ClientMemory memory_;
 };
 
+// A library would follow a redirect without the WATCH, so a client that watches gets none.
+std::string error_after_watch(const Verdict& verdict);
+
 // The server's words when a user lost a right between queueing and EXEC.
 std::string changed_acl_text(std::string_view refusal);
 

@@ -104,15 +104,12 @@ void let_server_run(Filter& filter, const ClientState& client, CommandQueue& que
   if (has_script) filter.inner.transaction_begins(queue.slot, crosses_slots);
 }
 
-// A library would follow a redirect without the WATCH, so a client that watches gets none.
 void refuse_exec(Filter& filter, const Call& call, const CommandQueue& queue, const Verdict& verdict,
                  Instant now) {
   const ListedClient listed = list_client(filter.api, filter.ctx, call.client.id);
   if (listed.queued < 0 || listed.watch_has_failed) return;  // The server runs nothing, and says why.
   if (!filter.situation.server_transactions) return abort_exec(filter, call, now);
-  const bool redirects = verdict.decision == Decision::moved || verdict.decision == Decision::ask;
-  std::string text =
-      redirects && call.client.watching ? std::string(discarded_prefix) + verdict.text : verdict.text;
+  std::string text = call.client.watching ? error_after_watch(verdict) : verdict.text;
   if (!has_same_commands(queue, listed)) text = previous_errors_text;
   ++filter.counters.aborted;
   filter.statistics.rejected(call.command.name);
@@ -140,8 +137,8 @@ bool before_unwatch(Filter& filter, const Call& call) {
 
 bool before_multi(Filter& filter, const Call& call) {
   const ClientState& client = call.client;
-  const bool cannot_look_for_keys =
-      client.no_touch && filter.watches.has_moving_key(client);  // in the filter
+  // The filter cannot look for the keys of a client with CLIENT NO-TOUCH, and such a transaction could not be taken over later.
+  const bool cannot_look_for_keys = client.no_touch && (client.watching || call.caching);
   begin_transaction(filter, call,
                     !filter.situation.server_transactions || filter.confirms(client) || cannot_look_for_keys);
   return true;

@@ -1,20 +1,16 @@
 #include "module/filter/command_queue.hpp"
 
-#include <string_view>
-
 namespace vswim::module {
 
 namespace {
 
 void note_command(CommandQueue& queue, const Command& command, KeySlots keys) {
   const bool may_write = command.write || command.may_write;
-  if (!command.plain) {
-    queue.runs_long |= command.script || command.special == Special::debug;
-    queue.asks_first |= may_write || command.name == std::string_view("config|set");
-  }
+  queue.runs_long |= command.script || command.special == Special::debug;
+  queue.asks_first |= !command.plain;  // It may have an effect without being a write.
   queue.needs_ownership |= may_write || command.has_keys();
   queue.asks_first |= command.deny_oom && queue.changes && !queue.deny_oom;
-  queue.changes |= may_write;
+  queue.changes |= (command.checks & (Checks::write | Checks::may_replicate)) != 0;
   queue.deny_oom |= command.deny_oom;
   if (keys.slot == ClientState::no_slot) {
     queue.keyless_writes |= may_write;

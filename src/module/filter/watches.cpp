@@ -1,7 +1,5 @@
 #include "module/filter/watches.hpp"
 
-#include <algorithm>
-
 #include "core/routing/open_slots.hpp"
 #include "module/server_api/client_list.hpp"
 #include "module/server_api/databases.hpp"
@@ -25,13 +23,6 @@ void Watches::on_watch(const Call& call, bool is_for_reading, bool module_runs) 
                              module_runs && !call.client.no_touch && exists(name, false)};
     watch.keys.emplace(std::move(name), watched);
   }
-}
-
-bool Watches::has_moving_key(const ClientState& client) {
-  const Watch* watch = find(client);
-  return watch != nullptr && std::ranges::any_of(watch->keys, [&](const auto& entry) {
-           return core::keys_matter(table_, core::key_slot(entry.first.second));
-         });
 }
 
 bool Watches::is_interrupted(const ClientState& client, bool write, Instant now, bool can_look) {

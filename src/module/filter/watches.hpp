@@ -28,7 +28,6 @@ class Watches {
   void forget(ClientState& client) {
     if (std::exchange(client.watching, false)) forget(client.id);
   }
-  bool has_moving_key(const ClientState& client);  // in a slot that moves key by key
   // Returns true if a watched key cannot be used here now, in which case the watch has failed for good. Without `can_look`, keys
   // in slots that move key by key are passed over.
   bool is_interrupted(const ClientState& client, bool write, Instant now, bool can_look);
