@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A transaction that the module runs obeys the same rules as the server's: roles, users, saves, watches and client-side caches."""
+"""A transaction that the module runs obeys the same rules as the server's: roles, users, saves, watches and caches."""
 import concurrent.futures
 import itertools
 import threading
@@ -69,7 +69,8 @@ def test_a_watched_key_expires_during_a_pause(cluster):
 
 
 def test_saves_and_commands_that_end_connections_are_refused(cluster):
-    for command in "BGSAVE", "BGREWRITEAOF", "CONFIG SET maxmemory 0 appendonly yes", "ACL LOAD", "ACL DELUSER x", "CLIENT KILL ID 1":
+    saves = "BGSAVE", "BGREWRITEAOF", "CONFIG SET maxmemory 0 appendonly yes"
+    for command in *saves, "ACL LOAD", "ACL DELUSER x", "CLIENT KILL ID 1":
         client = connect(cluster[0], CONFIRMED, "MULTI", f"INCR {KEY}")
         check_error(client.ask(*command.split()), "ERR '")
         check_error(client.ask("EXEC"), "EXECABORT")
