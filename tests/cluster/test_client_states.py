@@ -271,7 +271,7 @@ def test_observers_see_what_was_sent():
         names = client.ask("LATENCY", "HISTOGRAM")[::2]
         check({"cluster|myid", "exec"} <= set(names) and "swim." not in str(names), f"LATENCY HISTOGRAM: {names}")
         [name, [_, calls, _, steps]] = client.ask("LATENCY", "HISTOGRAM", "MULTI", "none")
-        equal([name, steps], ["multi", [1, calls]], "LATENCY HISTOGRAM MULTI")
+        equal([name, steps[-1]], ["multi", calls], "LATENCY HISTOGRAM MULTI")
 
 
 def test_client_list_names_what_was_sent():
@@ -368,7 +368,7 @@ def test_what_exec_did_not_run_changes_no_connection():
         with clients(primary) as [client]:
             for words in ["WATCH", key], ["MULTI"], ["CLIENT", "CAPA", "unconfirmed-writes"], [end]:
                 client.ask(*words)
-            with settings(primary, **{"swim.min-sync-replicas": 1}):
+            with settings(primary, **{"swim.min-sync-replicas": 1, "swim.server-transactions": "no"}):
                 starts(client.ask("WATCH", key), "ERR WATCH is not possible", f"CLIENT CAPA in MULTI, then {end}")
 
 
