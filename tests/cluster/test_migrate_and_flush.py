@@ -83,7 +83,7 @@ def test_flushall_waits_behind_the_fence():
             equal([queued.read(), queued.read()], ["OK", "QUEUED"], "FLUSHDB in MULTI")
             watched.send(("WATCH", f"other{{{other}}}"), ("MULTI",), ("FLUSHALL",), ("EXEC",))
             equal([str(watched.read()) for _ in range(3)], ["OK", "OK", "QUEUED"], "FLUSHALL in MULTI with WATCH")
-            check(str(watched.read()).startswith("EXECABORT"), "and EXEC aborts")
+            equal(watched.read(), None, "EXEC, which cannot wait after WATCH")
             inner = source.ask("EVAL", "return server.call('FLUSHALL')", 1, f"other{{{other}}}")
             check("TRYAGAIN" in str(inner), f"FLUSHALL in a script with a key: {inner}")
             equal(source.call("GET", f"other{{{other}}}"), "1", "other slots are served")
