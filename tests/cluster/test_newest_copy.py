@@ -375,7 +375,7 @@ def test_a_takeover_after_a_restart_serves_and_the_newer_file_reports_its_loss()
         wait_until(lambda: survivor.call("SET", "other", "value"), "the survivor serves", 60)
         primary.start()
         (event,) = wait_until(lambda: dropped(survivor), "the loss is reported", 60)
-        check(event["bytes"] > 1000, str(event))
+        check(event["bytes"] > 900, str(event))  # An append-only file gives only an estimate of its offset.
 
 
 def test_writes_that_a_failover_discards_are_reported():

@@ -83,25 +83,37 @@ Verdict judge_exec(Filter& filter, ClientState& client, CommandQueue& queue, Ins
   return verdict;
 }
 
+// The filter does not see where one script of the server's transaction ends, so it holds all of them to one rule about slots.
+struct SlotRules {
+  bool one_slot = false, several_slots = false;
+};
+
+SlotRules slot_rules_of_scripts(Filter& filter, CommandQueue& queue) {
+  SlotRules rules;
+  if (!queue.runs_long) return rules;
+  for (const auto& entry : queue.commands) {
+    if (entry.command == nullptr || !entry.command->script) continue;
+    const ScriptTraits traits =
+        filter.router.traits_of(*entry.command, queue.arguments_of(filter.api, entry));
+    rules.several_slots |= traits.several_slots;
+    rules.one_slot |= !traits.several_slots;
+  }
+  return rules;
+}
+
 void let_server_run(Filter& filter, const ClientState& client, CommandQueue& queue, Instant now) {
   filter.inner.outermost(client.id, client.transaction_asking, client.readonly);
   filter.inner.let_through(queue.needs_ownership ? now : Instant{});
   if (queue.needs_ownership) filter.fence.served(filter.table);
-  bool has_script = false;
-  bool crosses_slots = false;
   for (const auto& entry : queue.commands) {
     const Command* command = entry.command;
     if (command == nullptr || command->plain) continue;
-    if (command->script) {
-      has_script = true;
-      crosses_slots |= filter.router.traits_of(*command, queue.arguments_of(filter.api, entry)).several_slots;
-    } else if (command->name.starts_with("function")) {
+    if (command->name.starts_with("function")) {
       filter.router.functions_changed();
     } else if (command->name.starts_with("acl") || command->special == Special::password) {
       filter.access.users_changed();
     }
   }
-  if (has_script) filter.inner.transaction_begins(queue.slot, crosses_slots);
 }
 
 void refuse_exec(Filter& filter, const Call& call, const CommandQueue& queue, const Verdict& verdict,
@@ -220,7 +232,10 @@ bool before_exec(Filter& filter, const Call& call) {
         (waits && filter.watches.fail(client))) {
       filter.fence.late_command(filter.table, now, client.id);
     } else if (verdict.decision == Decision::serve) {
+      const SlotRules rules = slot_rules_of_scripts(filter, queue);
+      if (rules.one_slot && rules.several_slots && takes_over()) return true;
       let_server_run(filter, client, queue, now);
+      if (queue.runs_long) filter.inner.transaction_begins(queue.slot, rules.several_slots);
     } else if (waits && takes_over()) {
       return true;
     } else {
