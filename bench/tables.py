@@ -214,7 +214,9 @@ def kills() -> str:
     return table(["lost at one moment", "valkey-swim", "native"], *rows)
 
 
-TABLES = (failover, kills, sentinel, commands, transactions, alone, pipelined, servers, idle, confirmed, durability, sizes, reshard)
+TABLES = (
+    failover, kills, sentinel, commands, transactions, alone, pipelined, servers, idle, confirmed, durability, sizes, reshard,
+)  # fmt: skip
 
 
 def main():
