@@ -37,7 +37,8 @@ core::Settings core_settings(const NodeConfig& config) {
 
 bool changed(const core::EngineReport& a, const core::EngineReport& b) {
   return a.is_replica != b.is_replica || a.link_up != b.link_up || a.sync_in_progress != b.sync_in_progress ||
-         a.loading != b.loading || a.history != b.history || a.replicas != b.replicas;
+         a.loading != b.loading || a.history != b.history || a.replicas != b.replicas ||
+         a.awaits_confirmation != b.awaits_confirmation;
 }
 }  // namespace
 
@@ -338,6 +339,7 @@ void Node::on_response(const core::ServerResponse& response) {
 
 void Node::report_engine(Instant now, bool always) {
   auto report = engine_->report(around_.scheduler->now());
+  report.awaits_confirmation = core_->routing().writes_held && !unconfirmed_.empty();
   if (!always && !changed(report, reported_)) return;
   reported_ = report;
   if (always) last_report_ = around_.scheduler->now();
