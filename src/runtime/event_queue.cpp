@@ -49,6 +49,7 @@ void EventQueue::make_room(const Event& newest) {
 
 bool EventQueue::push(Event event) {
   if (events_.size() >= events_max_) {
+    if (std::holds_alternative<ReceivedFromCore>(event)) return true;
     make_room(event);
     if (const auto* gossip = std::get_if<GossipUpdated>(&event)) {
       // Only into the last word about this namespace, and never across its Reset. The batch moves to an

@@ -1,7 +1,6 @@
-// Events on their way to Core, in order and bounded. Nothing is dropped silently: when the queue is full,
-// events that are superseded by a newer one of their kind give way (whole views, heartbeats), gossip is
-// merged into one batch, and if that is not enough the queue reports overflow and the node must stop with
-// ClusterDown.
+// Events on their way to Core, in order and bounded. When the queue is full, messages from other nodes are dropped, as the network
+// may do. Events that are superseded by a newer one of their kind give way (whole views, heartbeats), and gossip is merged into one
+// batch. If that is not enough, the queue reports overflow and the node must stop with ClusterDown.
 #pragma once
 
 #include <cstddef>

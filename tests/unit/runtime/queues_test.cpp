@@ -89,6 +89,13 @@ TEST_CASE("what cannot be merged is kept, and above twice the bound it is said")
   CHECK(queue.take().size() == 7);
 }
 
+TEST_CASE("a flood of messages from other nodes does not overflow the queue") {
+  EventQueue queue(3);
+  for (int i = 0; i < 10; ++i) CHECK(queue.push(ReceivedFromCore{{}, "message"}));
+  CHECK(queue.push(log_update(1)));
+  CHECK(queue.take().size() == 4);
+}
+
 TEST_CASE("the owner is woken once for what it has not taken yet") {
   int wakes = 0;
   Mailbox mailbox(10, 10, [&] { ++wakes; });
