@@ -116,6 +116,8 @@ struct WitnessCosts {  // instead of those before; advice, without effect on saf
 struct SendToCore {  // Core to Core; not part of the provider ABI: best effort, may be lost
   NodeId to;
   std::string bytes;
+  bool by_stream =
+      false;  // Such messages keep their order, and are only lost with their connection or from a full queue.
 };
 
 using Operation = std::variant<JoinCluster, JoinVerdict, RemoveFromCluster, JoinShard, RemoveFromShard,

@@ -166,7 +166,7 @@ void Provider::State::send_to_core(const contract::SendToCore& operation) {
     return;
   }
   if (const auto address = address_of(operation.to))
-    send_control(*address, wire::CoreBytes{operation.bytes}, true);
+    send_control(*address, wire::CoreBytes{operation.bytes}, !operation.by_stream);
 }
 
 std::optional<Address> Provider::State::address_of(const NodeId& node) const {
