@@ -1,11 +1,15 @@
 # The tests with real servers (tests/cluster), and the modules and libraries that they load.
 
-# trace_module records when commands run, and other_module stands for a third-party module. sick_disk and stepped_clock are
+# trace_module records when commands run, and the other modules stand for those of third parties. sick_disk and stepped_clock are
 # preloaded into servers whose disk fails or whose wall clock is set.
-foreach(helper trace_module other_module sick_disk stepped_clock)
+foreach(helper trace_module other_module search_module unusual_module sick_disk stepped_clock)
   add_library(${helper} MODULE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/${helper}.cpp)
   set_target_properties(${helper} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
   add_dependencies(label_cluster ${helper})
+endforeach()
+foreach(module search_module unusual_module)
+  target_sources(${module} PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/module_api.cpp)
+  add_dependencies(label_failover ${module})
 endforeach()
 foreach(preloaded sick_disk stepped_clock)
   target_sources(${preloaded} PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/no_deepbind.cpp)

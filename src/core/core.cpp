@@ -165,6 +165,21 @@ std::size_t Core::outside_followers(std::uint64_t offset) const {
 
 std::string Core::awaited_replicas() const { return core::awaited_replicas(state_->parts); }
 
+NodeId Core::own_id() const { return core::own_id(state_->node); }
+
+std::vector<NodeId> Core::known_nodes() const {
+  std::vector<NodeId> nodes{own_id()};
+  for (const auto& [id, member] : state_->node.view.members()) {
+    if (id != nodes.front()) nodes.push_back(id);
+  }
+  return nodes;
+}
+
+std::optional<NodeSummary> Core::summary_of(const NodeId& node, bool tls,
+                                            std::optional<bool> client_uses_ipv6) const {
+  return core::summary_of(state_->node, node, tls, client_uses_ipv6);
+}
+
 bool Core::keys_may_go(CommandTicket ticket) const { return state_->parts.leaving_keys.may_go(ticket); }
 
 bool Core::postpones_end() const { return state_->parts.shutdown.is_postponed(); }

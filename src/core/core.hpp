@@ -74,6 +74,8 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   std::uint16_t sentinel_port = 0, announce_sentinel_port = 0;               // only told to the others
   std::vector<std::string> warnings;  // about the configuration, for SWIM.STATUS
   std::string migration_obstacle;     // If it is not empty, it says why no migration may begin here.
+  std::vector<std::string> modules;   // the names of all loaded modules, including this one
+  std::vector<std::string> modules_in_cluster;  // those of the others that find the cluster
   std::string server_version;
   Duration wall_offset{};  // wall time minus the machines' time; only printed (CLUSTER NODES)
 };
@@ -88,6 +90,15 @@ struct Caller {
 
 struct Traffic {  // of the bus since the start or CONFIG RESETSTAT; only printed
   std::uint64_t packets_in = 0, packets_out = 0, bytes_in = 0, bytes_out = 0;
+};
+
+struct NodeSummary {  // what other modules are told about a node
+  std::string ip;
+  std::uint16_t port = 0;
+  bool is_primary = true;
+  std::optional<NodeId> primary;  // of a replica
+  contract::Health health = contract::Health::ok;
+  bool no_failover = false;
 };
 
 struct CommandReply {
@@ -180,6 +191,11 @@ class Core {
   // Who this node is by its state file: told to whom asks (MYID, MYSHARDID) before the provider's first
   // event.
   void introduce(const NodeId& node, const ShardId& shard);
+  NodeId own_id() const;
+  std::vector<NodeId> known_nodes() const;  // including this one
+  // Without `client_uses_ipv6`, the address is the one that servers use.
+  std::optional<NodeSummary> summary_of(const NodeId& node, bool tls,
+                                        std::optional<bool> client_uses_ipv6) const;
   // What a node that ends with everything on its disk tells its next life; none: it is no primary, and no replica in sync.
   std::optional<SavedPrimaryship> primaryship() const;
   // The shard and the term of what a full sync brings now, without a history. There is none unless this node follows a primary.

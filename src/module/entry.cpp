@@ -1,6 +1,6 @@
 // What the server sees of the module: OnLoad, and the plain functions it calls back. The file-local pointer
 // below exists because most of the server's callbacks carry no context; the project has no other global state
-// but the words in command_line.cpp, the sockets in runtime/close_in_children.cpp and what the machine slept in
+// but the modules in loader/guests.cpp, the words in command_line.cpp, the sockets in runtime/close_in_children.cpp and what the machine slept in
 // runtime/clock.cpp.
 #include <memory>
 #include <optional>
@@ -8,9 +8,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/text.hpp"
 #include "module/commands/carry_out.hpp"
 #include "module/config/configs.hpp"
 #include "module/host.hpp"
+#include "module/loader/loader.hpp"
 #include "module/requirements.hpp"
 #include "module/server_api/other_modules.hpp"
 
@@ -22,7 +24,11 @@ struct Loaded {
   OwnSettings own;
   std::unique_ptr<Host> host;
   std::optional<std::vector<std::string>> arguments_to_show;  // in place of those of loadmodule
-  String* tried_word = nullptr;                               // for the one order of gives_own_words()
+  const void *client_in_filter = nullptr,
+             *client_in_command = nullptr;  // of the order that try_order() sends
+  Filter* filter = nullptr;                 // the server's handle
+  bool expects_own_line = false;  // The loader has loaded this module ahead of its line in the configuration.
+  String* tried_word = nullptr;   // for the one order of gives_own_words()
 };
 Loaded* loaded = nullptr;  // set once by OnLoad, lives until the process ends
 
@@ -35,6 +41,7 @@ constexpr int module_version = 1;
 int order(Ctx* ctx, String** arguments, int count) {
   if (loaded->tried_word) {
     std::swap(arguments[0], loaded->tried_word);
+    loaded->client_in_command = client_address(ctx);
     return loaded->api.ReplyWithNull(ctx);
   }
   carry_out(host().command_context(), ctx, arguments, count);
@@ -46,12 +53,14 @@ int waiting_time_out(Ctx* ctx, String**, int) { return host().waiting().time_out
 void waiting_over(Ctx*, void* waiting) { host().waiting().over(waiting); }
 void waiting_gone(Ctx* ctx, BlockedClient*) { host().waiting().gone(ctx); }
 void call_unblocked(Ctx*, CallReply* reply, void* waiting) { host().blocking().unblocked(reply, waiting); }
-void late_reply(Ctx*, CallReply* reply, void* late) { host().run_as().came_late(reply, late); }
+void late_reply(Ctx*, CallReply* reply, void* late) {
+  host().held().confirm_again(host().run_as().came_late(reply, late));
+}
 void run_due(Ctx* timer, void* run) { host().detached().due(timer, run); }
 
 // ---- events ----
 void on_filter(FilterCtx* filter) { host().filter().on_command(filter); }
-void on_turn(int, void*, int) { host().turn(); }
+void on_turn(int, void*, int) { host().turn(__builtin_frame_address(0)); }
 void on_info(InfoCtx* info, int crash_report) { host().info().add_section(info, crash_report != 0); }
 void on_signal(int signal) {
   if (host().graceful_end().note_signal(signal)) return host().graceful_end().call_server_handler(signal);
@@ -66,10 +75,19 @@ void hide_password(Ctx* ctx) {
 void on_loop(Ctx* ctx, ServerEvent, std::uint64_t what, void*) {
   if (what != event::before_sleep) return;
   hide_password(ctx);
-  host().filter().inner.loop_sleeps();
+  host().filter().no_command_runs();
   host().before_sleep();
 }
-void on_beat(Ctx*, ServerEvent, std::uint64_t, void*) { host().beat(); }
+// The server calls filters in the order of their registration, and commands have to be routed as the others have rewritten them.
+bool register_filter_last(Ctx* ctx) {
+  if (loaded->filter != nullptr) loaded->api.UnregisterCommandFilter(ctx, loaded->filter);
+  loaded->filter = loaded->api.RegisterCommandFilter(ctx, on_filter, 0);
+  return loaded->filter != nullptr;
+}
+void on_beat(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
+  if (host().filter().situation.beside_others) register_filter_last(ctx);
+  host().beat();
+}
 void on_client(Ctx*, ServerEvent, std::uint64_t what, void* data) {
   const auto id = static_cast<const ClientInfo*>(data)->id;
   if (what == event::client_connected) host().client_connected(id);
@@ -115,6 +133,7 @@ bool follow_keys_of_others(Ctx* ctx) {
 void on_module(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
   host().modules_changed();
   follow_keys_of_others(ctx);
+  register_filter_last(ctx);
 }
 void on_config(Ctx*, ServerEvent, std::uint64_t, void*) { host().settings_changed(); }
 void on_saving(Ctx*, ServerEvent, std::uint64_t what, void*) { host().saving(what); }
@@ -136,7 +155,7 @@ bool subscribe(Ctx* ctx) {
     if (api.SubscribeToServerEvent(ctx, which, function) != api_ok) return false;
   }
   return follow_keys_of_others(ctx) && api.RegisterInfoFunc(ctx, on_info) == api_ok &&
-         api.RegisterCommandFilter(ctx, on_filter, 0);
+         register_filter_last(ctx);
 }
 
 // ---- other modules ----
@@ -170,6 +189,23 @@ void try_filter(FilterCtx* filter) {
   loaded->api.CommandFilterArgInsert(filter, 0, loaded->api.make("PING"));
 }
 
+// Finds out by one order what the module API does not promise.
+void try_order(Ctx* ctx) {
+  Api& api = loaded->api;
+  const auto note_client = [](FilterCtx* filter) { loaded->client_in_filter = client_address(filter); };
+  Filter* filter = api.RegisterCommandFilter(ctx, note_client, 0);
+  api.gives_own_words = gives_own_words(api, ctx, "swim.order", loaded->tried_word);
+  api.UnregisterCommandFilter(ctx, filter);
+  const void* client = loaded->client_in_filter;
+  const bool has_layout =
+      client != nullptr && client == loaded->client_in_command && client != client_address(ctx);
+  host().clients().compares_addresses = has_layout;
+  if (!has_layout)
+    host().log().warning(
+        "on this server, do not load other modules that reply from threads: their calls cannot be told from "
+        "clients");
+}
+
 bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string& error) {
   const Api& api = loaded->api;
   if (!may_load(ctx, error) || !parse_arguments(arguments, loaded->own, error)) return false;
@@ -186,7 +222,7 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
   loaded->host = Host::start(api, api.GetDetachedThreadSafeContext(ctx), loaded->own, callbacks, error);
   if (!loaded->host) return false;
   const bool has_commands = loaded->host->create_commands(ctx, order);
-  if (has_commands) loaded->api.gives_own_words = gives_own_words(api, ctx, "swim.order", loaded->tried_word);
+  if (has_commands) try_order(ctx);
   if (!has_commands || !subscribe(ctx)) {
     error = "the server refused a command, an event or the command filter";
     return false;
@@ -197,7 +233,17 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
   if (api.RegisterClusterProvider) {
     host().log().notice("this server brings a Core of its own; this build uses the module's");
   }
+  guests().api = api;
+  guests().is_hosted = true;
+  if (loaded->own.slots) guests().cluster = &host().guest_cluster();
   return true;
+}
+
+int load_another(const Api& api, Ctx* ctx, String** arguments, int count) {
+  const bool comes_first = loaded == nullptr;
+  const bool is_loaded = load_guest(api, ctx, {arguments, static_cast<std::size_t>(count)});
+  if (comes_first && loaded != nullptr) loaded->expects_own_line = true;
+  return is_loaded ? api_ok : api_err;
 }
 
 }  // namespace
@@ -219,6 +265,8 @@ __attribute__((visibility("default"))) int ValkeyModule_OnLoad(vswim::module::Ct
     }
     return api_err;
   }
+  if (count > 0 && vswim::equal_ignoring_case(fresh->api.text(arguments[0]), loader_keyword))
+    return load_another(fresh->api, ctx, arguments, count);
   const bool again = fresh->api.IsModuleNameBusy(module_name);
   const bool starts = (fresh->api.GetContextFlags(ctx) & context_flag::server_startup) != 0;
   if (again && !starts) return api_err;
@@ -226,6 +274,7 @@ __attribute__((visibility("default"))) int ValkeyModule_OnLoad(vswim::module::Ct
   if (again) {
     // An error would end the server. CONFIG REWRITE puts a line into the main file also for a module that an
     // included file or the command line loads. The server keeps the first of two modules of one name.
+    if (loaded != nullptr && std::exchange(loaded->expects_own_line, false)) return api_ok;
     fresh->api.Log(ctx, "warning", "valkey-swim is loaded already: a second loadmodule for it has no effect");
     return api_ok;
   }
@@ -241,9 +290,10 @@ __attribute__((visibility("default"))) int ValkeyModule_OnLoad(vswim::module::Ct
 
 // Clients, slots and a lease depend on it: it stays until the server ends, which from 9.1 on lets all modules go first. The
 // code stays in place then (-z nodelete in cmake/products.cmake): what it has in memory is ended by the process.
-__attribute__((visibility("default"))) int ValkeyModule_OnUnload(vswim::module::Ctx*) {
-  const auto& host = vswim::module::loaded->host;
-  return host && host->has_ended() ? vswim::module::api_ok : vswim::module::api_err;
+__attribute__((visibility("default"))) int ValkeyModule_OnUnload(vswim::module::Ctx* ctx) {
+  using namespace vswim::module;
+  if (Guest* guest = guests().of(ctx)) return unload_guest(*guest, ctx) ? api_ok : api_err;
+  return loaded != nullptr && loaded->host && loaded->host->has_ended() ? api_ok : api_err;
 }
 
 }  // extern "C"

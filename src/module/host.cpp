@@ -106,6 +106,10 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
       security_(api, log_, settings_, access_, node_, [this] { loop_.wake(); }),
       publications_(api, ctx, log_, clients_, core_.routing(), situation_, run_as_, filter_.subscribers,
                     node_),
+      guest_cluster_(core_, settings_, log_, node_,
+                     [this](std::string_view channel, std::string_view message, bool shard) {
+                       publications_.relay(channel, message, shard, false);
+                     }),
       info_(api, filter_, held_, clients_, confirmations_.figures(), node_,
             [this] { return core_.info_text(runtime::instant_now()); }) {
   core_.watch_lease(lease_);
@@ -143,6 +147,7 @@ bool Host::start_node(std::string& error) {
                          std::string(settings_.server().text("appendfilename")));
   security_.apply_keyring();
   core_.introduce(node_->node_id(), node_->shard_id());
+  guest_cluster_.refresh();
   orderly_end_.open(std::filesystem::path(settings.directory) / (settings.state_file + ".end"));
   loaded_from_ = settings_.dump_path();
   const bool append_only = settings_.server().yes("appendonly");
@@ -172,12 +177,15 @@ bool Host::create_commands(Ctx* ctx, CommandFunction order) {
 
 // ---- a turn of the event loop ----
 
-void Host::turn() {
+void Host::turn(const void* frame) {
   const Instant now = runtime::instant_now();
   // The server looks at its sockets while a script is slow. That one has begun under the rights of before:
   // what takes them away is shown to Core when it has ended (rule L5), and until then nobody else takes them
   // up.
-  if ((api_.GetContextFlags(ctx_) & context_flag::script) != 0) return script_is_slow(now);
+  // The same holds for a command of another module that yields.
+  const bool is_in_command = loop_.is_nested(frame) && !situation_.loading;
+  if (is_in_command || (api_.GetContextFlags(ctx_) & context_flag::script) != 0) return script_is_slow(now);
+  if (!situation_.loading) filter_.no_command_runs();
   loop_.consume();
   work(now);
 }
@@ -256,6 +264,7 @@ void Host::feed_core(Instant now) {
     if (security_.keyrings().on_event(event)) continue;
     publications_.hear(event);
     core_.on_event(now, event);
+    guest_cluster_.on_event(event);
   }
   if (auto write = security_.keyrings().next_write(now)) node_->submit(std::move(*write));
   for (const Note& note : node_->drain_notes()) log_.write(note);
@@ -352,6 +361,7 @@ void Host::before_sleep() {
   if (keys_.index.working() || keys_.dropper.working()) work_on_keys(runtime::instant_now());
   if (keys_.exports.working() || keys_.imports.working() || !imported_.empty())
     move_slots(runtime::instant_now());
+  if (std::exchange(modules_wanted_, false)) review_modules();
   if (settings_wanted_) apply_settings(runtime::instant_now());
   if (graceful_.state() == GracefulEnd::State::ready) graceful_.finish(runtime::instant_now());
   if (std::exchange(wrote_before_sleep_, false)) {

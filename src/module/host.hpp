@@ -35,6 +35,7 @@
 #include "module/filter/filter.hpp"
 #include "module/filter/orders.hpp"
 #include "module/keyspace/keyspace.hpp"
+#include "module/loader/guest_cluster.hpp"
 #include "module/replication/engine.hpp"
 #include "module/replication/orderly_end.hpp"
 #include "module/server_api/api.hpp"
@@ -67,16 +68,15 @@ class Host {
   bool create_commands(Ctx* ctx, CommandFunction order);
 
   // ---- the server's callbacks ----
-  void turn();
+  void turn(const void* frame);
   void beat() { beat_ = true; }  // the server's own timer, ten times a second
   void before_sleep();
   int answer_waiting(Ctx* ctx) {
     fence_.look_behind(core_.routing());
-    const ClientState* client = clients_.find(api_.GetClientId(ctx));
-    const bool before = std::exchange(api_.may_open_keys, client == nullptr || !client->no_touch);
-    const int status = waiting_.answer(ctx);
-    api_.may_open_keys = before;
-    return status;
+    const ClientState* client = clients_.of(api_, ctx);
+    const KeyLookupScope lookup(api_,
+                                client != nullptr && client->no_touch ? KeyLookup::call : KeyLookup::open);
+    return waiting_.answer(ctx);
   }
   void command_ran(const CommandResult& result) { usage_.on_result(result, engine_.replicas()); }
   void client_connected(std::uint64_t client) { access_.connected(clients_.connect(client)); }
@@ -119,6 +119,9 @@ class Host {
   BlockingCommands& blocking() { return blocking_; }
   Confirmations& confirmations() { return confirmations_; }
   WaitingClients& waiting() { return waiting_; }
+  GuestCluster& guest_cluster() { return guest_cluster_; }
+  HeldClients& held() { return held_; }
+  ClientTable& clients() { return clients_; }
   InfoCommand& info() { return info_; }
   GracefulEnd& graceful_end() { return graceful_; }
   // The deadline of the right to serve as primary; the beginning of time without that right.
@@ -153,6 +156,7 @@ class Host {
   bool spares_waiting(Instant now);
   void apply_settings(Instant now);
   void apply_to_commands();
+  void review_modules();
   void slots_changed();
   void announce_script();
   void count_anew();
@@ -194,6 +198,7 @@ class Host {
   std::unique_ptr<runtime::Node> node_;
   BusSecurity security_;
   Publications publications_;
+  GuestCluster guest_cluster_;
   InfoCommand info_;
   const CommandContext command_context_ = make_command_context();
 
@@ -205,7 +210,7 @@ class Host {
   // replication offset does not show it.
   bool wrote_before_sleep_ = false;
   std::vector<SlotImport::Answer> imported_;  // of keys written there
-  bool report_wanted_ = true, settings_wanted_ = true;
+  bool report_wanted_ = true, settings_wanted_ = true, modules_wanted_ = true;
   bool starting_load_ = false, warned_of_search_ = false, replica_fields_known_ = false;
   Instant next_pulse_{}, next_beat_{}, next_busy_answers_{};
   core::EngineReport reported_;

@@ -11,6 +11,7 @@
 #include "module/config/tls_settings.hpp"
 #include "module/filter/command_catalogue.hpp"
 #include "module/host.hpp"
+#include "module/loader/loader.hpp"
 #include "module/replication/dump_header.hpp"
 #include "module/replication/own_server.hpp"
 #include "module/requirements.hpp"
@@ -67,7 +68,7 @@ void Host::key_written(Ctx* ctx, String* key, bool evicted) {
   held_.tracked_reads().on_write(api_.text(key));
   if (!confirmations_.watches()) return;
   confirmations_.wrote(core::key_slot(api_.text(key)));
-  ClientState* client = clients_.find(api_.GetClientId(ctx));
+  ClientState* client = clients_.of(api_, ctx);
   if (client == nullptr || client->reply != ClientState::Reply::awaits_write) return;
   client->reply = ClientState::Reply::is_held;
   confirmations_.hold_reply(ctx);
@@ -150,7 +151,10 @@ bool Host::read_modules() {
     const Command* command = commands_.find(name);
     return command == nullptr || command->write;
   });
+  for (auto& other : modules)
+    other.finds_cluster = guests().find_cluster() && guests().named(other.name) != nullptr;
   const bool has_others = !modules.empty();
+  situation_.beside_others |= has_others;
   settings_.set_modules(std::move(modules));
   settings_wanted_ = true;
   return has_others;
@@ -158,10 +162,21 @@ bool Host::read_modules() {
 
 void Host::modules_changed() {
   renew_commands(api_, ctx_, commands_);
-  if (!api_.IsModuleNameBusy("search") || std::exchange(warned_of_search_, true)) return;
-  log_.warning(
-      "the module 'search' asks the server for the cluster, which knows of none: it answers about this "
-      "node's keys only");
+  if (const std::string problem = check_guests(); !problem.empty()) {
+    log_.warning(problem + ". Exiting.");
+    node_.reset();
+    std::_Exit(1);
+  }
+  modules_wanted_ = true;  // The server still lists a module while it reports that it has unloaded it.
+}
+
+void Host::review_modules() {
+  read_modules();
+  const bool is_isolated =
+      settings_.own.slots && api_.IsModuleNameBusy("search") && guests().named("search") == nullptr;
+  if (!is_isolated || std::exchange(warned_of_search_, true)) return;
+  log_.warning("the module 'search' does not find the cluster, so it answers for this server only: " +
+               how_to_load("PATH"));
 }
 
 // SHUTDOWN NOW, and a shutdown during a load or a script, come here without a handover. The vote must not end with this server all

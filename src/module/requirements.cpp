@@ -50,7 +50,7 @@ class SelfTest {
   SelfTest(Api& api, Ctx* ctx) : api_(api), ctx_(ctx) {}
 
   std::string run(FilterFunction puts_ping_first) {
-    learn_names();
+    api_.names = command_names(read_configuration(api_, ctx_, unread_));
     commands_ = read_commands(api_, ctx_);
     if (commands_.size() == 0) {
       return *api_.names.of("command") == '\0'
@@ -68,14 +68,6 @@ class SelfTest {
   }
 
  private:
-  void learn_names() {
-    ServerInfo* info = api_.GetServerInfo(ctx_, "server");
-    const char* file = api_.ServerInfoGetFieldC(info, "config_file");
-    file_ = file ? file : "";
-    api_.FreeServerInfo(ctx_, info);
-    api_.names = read_command_names(file_, command_line(), unread_);
-  }
-
   std::string where_names_are() const {
     if (!unread_.empty()) return ": the configuration file " + unread_ + " cannot be read";
     return " in the configuration file or on the command line (from standard input they cannot be known)";
@@ -175,7 +167,7 @@ class SelfTest {
   Api& api_;
   Ctx* ctx_;
   CommandTable commands_;
-  std::string file_, unread_;
+  std::string unread_;
 };
 
 }  // namespace

@@ -42,6 +42,10 @@ def equal(found, wanted, what):
         raise AssertionError(f"{what}: {found!r}, expected {wanted!r}")
 
 
+def check_error(reply, beginning, what="the reply"):
+    check(isinstance(reply, Exception) and str(reply).startswith(beginning), f"{what}: {reply!r}, expected -{beginning}...")
+
+
 def wait_until(condition, what, limit_s=30, every_s=0.03):
     """The first true value of condition(). Replies and connections that fail count as not yet, and so does what has yet to be
     there: a node that is missing in an answer."""

@@ -4,9 +4,9 @@
 A seed draws a script (lifecycle_script.py) and a server version. lifecycle_oracle.py says which losses of data are findings.
 Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, an outage after
 SWIM.STATUS has said that any server may fail, a status that stays OK beside an impaired replica, a failover during a permitted
-script, a primary that cannot save and does not hand over, and a slot that stays unserved although every server is back with its
-disk. If a disk was lost, the commands that SWIM.STATUS prints have to end the outage. The timing of real servers never repeats,
-so a script may not fail every time.
+script, a primary that cannot save and does not hand over, a search module that misses keys or nodes, and a slot that stays
+unserved although every server is back with its disk. If a disk was lost, the commands that SWIM.STATUS prints have to end the
+outage. The timing of real servers never repeats, so a script may not fail every time.
 """
 import argparse
 import contextlib
@@ -20,6 +20,7 @@ import sys
 import tempfile
 import time
 
+from guest_modules import api_agrees_with_cluster_nodes
 from harness import VERSION, end_servers, say, wait_until
 from history import now
 from judge import DONE, Finding, done
@@ -189,6 +190,21 @@ class Run:
         if not happens(lambda: not is_stuck(), RECOVERY_LIMIT_S):
             self.findings.append(Finding("no_handover", f"{failed} cannot save, and stays the primary:\n{self.status()}", []))
 
+    def expect_complete_searches(self):
+        """The clients have stopped. In a cluster every server finds the keys of all primaries, and in a set it finds its own."""
+        def is_complete(server):
+            if not self.script.deployment.shards:
+                return sorted(server.call("FIND.SEARCH")) == sorted(server.call("KEYS", "*"))
+            primaries = list(filter(is_primary, self.operator.running()))
+            stored = [key for key in self.keys if any(attempt(primary, "EXISTS", key) for primary in primaries)]
+            found = [key for key in server.call("FIND.SEARCH") if key in self.keys]
+            return sorted(found) == sorted(stored) and api_agrees_with_cluster_nodes(server)
+
+        for server in self.operator.running():
+            if not happens(lambda: is_complete(server), RECOVERY_LIMIT_S):
+                told = [attempt(server, command) for command in ("FIND.SEARCH", "FIND.CLUSTER")]
+                return self.findings.append(Finding("incomplete_search", f"{server} has {told}", []))
+
     def perform_if_ok(self, name, *arguments):
         """Returns whether the action was performed and survived."""
         if not happens(lambda: self.status().startswith("OK"), OK_LIMIT_S):
@@ -235,6 +251,8 @@ class Run:
         finally:
             for crowd in self.clients.crowds:
                 crowd.stop()
+        if served and self.script.deployment.search == "yes":
+            self.expect_complete_searches()
         if not served and not self.operator.lost_a_disk:
             self.findings.append(Finding("outage", f"a slot is not served after {RECOVERY_LIMIT_S} s:\n{self.status()}", []))
         elif not served and not any(self.follow_advice() for _ in range(REMEDIES_MAX)):

@@ -7,6 +7,7 @@ import signal
 import time
 
 from expect import wait_until
+from guest_modules import SEARCH, through_loader
 from history import now
 from lifecycle_addresses import Announcements
 from lifecycle_copies import DATA_FILES
@@ -95,6 +96,8 @@ class Operator:
         name, config = f"n{number}", self.deployment.config(number) | self.config | (more or {})
         server = Server(self.folder, name, config=config, version=self.version, native=False)
         server.inside = UNPRIVILEGED if os.getuid() == 0 else []
+        if self.deployment.search == "yes":
+            (server.modules if number % 2 else server.config.setdefault("loadmodule", [])).append(through_loader(SEARCH))
         self.announcements.configure(server, number)
         self.disks.attach(server)
         self.servers.append(server)

@@ -11,6 +11,7 @@ The first line may also have these settings:
   seeds=first              all servers name only the first one (the arbiter, if there is one); also `last`; the default is `all`
   seeds=data               they name all servers but the arbiter
   announce=replica-port    each server has a replica-announce-port of its own; ANNOUNCED lists the other kinds
+  search=yes               the loader loads a search module, before this module on every second server
 """
 import dataclasses
 import random
@@ -55,6 +56,7 @@ class Deployment:
     rebalance: str = "no"
     seeds: str = "all"
     announce: str = "no"
+    search: str = "no"
 
     def data_servers(self):
         return max(self.shards, 1) * (1 + self.replicas)
@@ -101,7 +103,7 @@ def parse(text):
     if not lines:
         raise ValueError("the script is empty")
     settings, choices = {}, {"files": (*FILES, "mixed"), "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
-    choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED)}
+    choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED), "search": ("yes", "no")}
     for word in lines[0]:
         name, _, value = word.partition("=")
         if name in ("shards", "replicas", "arbiters") and value.isdigit():
@@ -128,6 +130,7 @@ def draw(seed):
         rebalance=rng.choice(("yes", "no")) if shards else "no",
         seeds=rng.choice(("all", *SEEDS)),
         announce=rng.choice(("no", rng.choice(ANNOUNCED))),
+        search=random.Random(f"search {seed}").choice(("no", "no", "yes")),
     )
     weights, actions = WITH_TARGET | WITH_NUMBER | PLAIN, []
     if rng.random() < 0.5:  # Some faults need a few actions to repeat, which is rare when all of them are drawn.

@@ -1,7 +1,7 @@
 """A cluster of one server, for tests of the module's own commands."""
-from expect import check, wait_until
+from expect import wait_until
 from processes import new_folder
-from resp3 import Client, ReplyError
+from resp3 import Client
 from servers import Server
 
 
@@ -28,7 +28,3 @@ def serve_all_slots(server):
     wait_until(lambda: client.ask("CLUSTER", "ADDSLOTSRANGE", 0, 16383) == "OK", "the slots are assigned", every_s=0.1)
     wait_until(lambda: "cluster_state:ok" in client("CLUSTER", "INFO"), "the node serves")
     return client
-
-
-def check_error(reply, beginning, what):
-    check(isinstance(reply, ReplyError) and str(reply).startswith(beginning), f"{what}: {reply!r}, expected -{beginning}...")

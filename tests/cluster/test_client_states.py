@@ -7,6 +7,7 @@ import time
 import pytest
 
 from clusters import Cluster
+from expect import check_error as starts
 from harness import VERSION, check, equal, main, wait_until
 from resp import tag_of
 from resp3 import Client, ReplyError
@@ -45,10 +46,6 @@ def settings(server, **values):
     yield
     for name, value in before.items():
         server.call("CONFIG", "SET", name.replace("_", "-"), value)
-
-
-def starts(reply, beginning, what):
-    check(isinstance(reply, ReplyError) and str(reply).startswith(beginning), f"{what}: {reply!r}, not {beginning}")
 
 
 def test_nothing_without_a_password():

@@ -13,6 +13,13 @@ from rounds import SEED
 pytestmark = pytest.mark.module_only("the deployments form themselves")
 
 PINNED = {
+    "search_across_shards": """
+        shards=2 replicas=1 files=dumps confirmed=yes search=yes
+        kill primary 0
+        migrate 1
+        start_all
+        wait 2
+        readdress replica 0""",
     "newer_dump": """
         shards=0 replicas=1 arbiters=1 files=dumps confirmed=yes
         save primary 0

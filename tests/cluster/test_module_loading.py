@@ -3,7 +3,8 @@
 import pytest
 
 from harness import MODULE, check, equal, main
-from single_node import SingleNode, check_error, serve_all_slots
+from expect import check_error
+from single_node import SingleNode, serve_all_slots
 
 pytestmark = [pytest.mark.also_on("8"), pytest.mark.smoke]
 

@@ -3,7 +3,8 @@
 import pytest
 
 from harness import VERSION, check, equal, main, wait_until
-from single_node import SingleNode, check_error, serve_all_slots
+from expect import check_error
+from single_node import SingleNode, serve_all_slots
 
 pytestmark = pytest.mark.also_on("8")
 

@@ -4,7 +4,8 @@ import pytest
 
 from harness import check, equal, main, wait_until
 from resp3 import ReplyError
-from single_node import SingleNode, check_error, serve_all_slots
+from expect import check_error
+from single_node import SingleNode, serve_all_slots
 
 pytestmark = pytest.mark.also_on("8")
 

@@ -118,7 +118,7 @@ def test_loaded_behind_it():
         if NATIVE:  # refuses to move slots while a module is loaded that does not declare support for that
             return
         silent_changes_move(*cluster)
-        equal(cluster[0].log().count("the module 'search' asks the server for the cluster"), 1, "the warning for such a module")
+        equal(cluster[0].log().count("the module 'search' does not find the cluster"), 1, "the warning for such a module")
 
 
 @pytest.mark.module_only("a native cluster cannot be told to allow it")
@@ -160,8 +160,8 @@ def visitor(server, *rules):
     return client
 
 
-def test_users_of_a_module_are_routed_and_keep_to_their_rules():
-    with Cluster(2, config={"loadmodule": OTHER}) as cluster:
+def test_users_of_a_module_are_routed_and_keep_to_their_rules(runner_config):
+    with Cluster(2, config={"loadmodule": OTHER} | runner_config) as cluster:
         first, second = cluster.start()
         cluster.create_small(cluster[:], [])
         client = visitor(first, "~*", "+@read", "+@write", "+@transaction", "+cluster|myid", "-del")

@@ -6,11 +6,12 @@ import threading
 
 import pytest
 
+from expect import check_error
 from harness import Cluster, check, equal, main, wait_until
 from resp import RespError
 from sets import DataSet
 from test_moving_keys import open_slot
-from test_server_transactions import CONFIRMED, check_error, increment
+from test_server_transactions import CONFIRMED, increment
 from test_watch import FOREIGN, KEY, NEIGHBOUR, SLOT, connect, fail_over, move_key, three_servers
 
 pytestmark = [pytest.mark.module_only("a native cluster has no confirmed writes"), pytest.mark.also_on("8.0")]
@@ -59,9 +60,11 @@ def test_a_script_that_declares_writes_needs_memory(cluster):
     equal(cluster[0].call("GET", NEIGHBOUR), "0", "the value")
 
 
-def test_a_watched_key_expires_during_a_pause(cluster):
+@pytest.mark.also_on("8.1")
+@pytest.mark.parametrize("no_touch", ["off", "on"])
+def test_a_watched_key_expires_during_a_pause(cluster, no_touch):
     primary = cluster[0]
-    client = connect(primary, CONFIRMED, f"PEXPIRE {NEIGHBOUR} 1000")
+    client = connect(primary, CONFIRMED, f"CLIENT NO-TOUCH {no_touch}", f"PEXPIRE {NEIGHBOUR} 1000")
     alive = client.pipeline([["WATCH", NEIGHBOUR], ["EXISTS", NEIGHBOUR], ["MULTI"], ["GET", KEY]])[1]
     primary.call("CLIENT", "PAUSE", 60_000, "WRITE")
     wait_until(lambda: primary.call("EXISTS", NEIGHBOUR) == 0, "the key has expired")
@@ -122,7 +125,12 @@ def test_a_no_touch_client_watches_in_a_slot_that_moves(cluster):
     script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, KEY]
     equal(client.pipeline([["MULTI"], script, ["EXEC"]])[-1], [2], "a confirmed script")
     move_key(NEIGHBOUR, source, target)
-    equal(increment(connect(source, "CLIENT NO-TOUCH on", f"WATCH {NEIGHBOUR}", f"WATCH {KEY}")), None, "a key that has left")
+    wait_until(lambda: str(client.ask("WATCH", NEIGHBOUR)).startswith("ASK"), "WATCH is redirected once the replica has lost the key")
+
+
+def test_a_script_without_keys_keeps_to_the_slot_of_its_transaction(cluster):
+    script = ["EVAL", "#!lua\nreturn redis.call('INCR', '{c}other')", 0]
+    check_error(connect(cluster[0], CONFIRMED).pipeline([["MULTI"], ["INCR", KEY], script, ["EXEC"]])[-1][1], "ERR Script attempted")
 
 
 def test_exec_after_watch_is_not_redirected(cluster):

@@ -5,6 +5,7 @@ import contextlib
 
 import pytest
 
+from expect import check_error
 from harness import check, equal, main, wait_until
 from resp import RespError
 from sets import DataSet
@@ -19,10 +20,6 @@ CONFIRMED = "CLIENT CAPA confirmed-writes"
 @pytest.fixture
 def cluster():
     return three_servers()
-
-
-def check_error(reply, beginning):
-    check(isinstance(reply, RespError) and str(reply).startswith(beginning), f"{reply!r} begins with {beginning}")
 
 
 def increment(client, *exec_arguments):

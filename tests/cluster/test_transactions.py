@@ -493,7 +493,7 @@ def test_a_client_that_goes_or_queues_too_much_leaves_nothing_behind(runner_conf
     equal(server.call("GET", "k"), None, "and nothing of it ran")
 
 
-def test_client_pause_holds_exec_and_the_commands_inside_are_nobodys(runner_config):
+def test_client_pause_holds_exec_and_the_commands_inside_are_nobodys(runner, runner_config):
     server = one_server(runner_config)
     a, b = Client(server.port), Client(server.port)
     a("MULTI")
@@ -505,6 +505,12 @@ def test_client_pause_holds_exec_and_the_commands_inside_are_nobodys(runner_conf
     for words in (("swim.queue", "SET", "k", "2"), ("swim.exec",), ("swim.exec-write",), ("swim.queue",)):
         check(isinstance(b.ask(*words), ReplyError), f"{words} by hand is refused")
     equal(b("GET", "k"), "1", "unchanged")
+    a("MULTI")
+    queued, ended = a.ask("CLIENT", "PAUSE", "1"), a.ask("EXEC")
+    if runner == "server":
+        equal([queued, ended], ["QUEUED", ["OK"]], "CLIENT PAUSE inside")
+    else:
+        check("concerns the connection" in str(queued) and str(ended).startswith("EXECABORT"), f"{queued}, {ended}")
 
 
 SLOW = "local t = os.clock() repeat until os.clock() - t > 1.5 return server.call('INCR', KEYS[1])"

@@ -2,7 +2,7 @@
 """A loop around WATCH goes on through planned failovers and slot migrations: its EXEC runs or replies nil."""
 import pytest
 
-from harness import HOST, Client, Cluster, check, equal, main, wait_until
+from harness import HOST, VERSION, Client, Cluster, check, equal, main, wait_until
 from resp import slot_of
 from test_moving_keys import open_slot
 
@@ -46,8 +46,8 @@ def move_key(key, source, target):
     source.call("MIGRATE", target.host, target.port, key, 0, 5000)
 
 
-def check_refused(client):
-    check(str(client.ask("EXEC")).startswith(("EXECABORT", "TRYAGAIN")), "EXEC is refused")
+def check_aborted(client):
+    check(str(reply := client.ask("EXEC")).startswith("EXECABORT"), f"EXEC is aborted: {reply}")
 
 
 @pytest.mark.smoke
@@ -82,7 +82,7 @@ def test_exec_replies_nil_while_writes_are_paused(cluster):
     equal(cluster[0].call("GET", KEY), "0", "the value")
 
 
-def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster):
+def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster, runner):
     source, target, _ = cluster
     queued_before = before_exec(source)
     open_slot(SLOT, source, target)
@@ -91,7 +91,7 @@ def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster):
 
     split = before_exec(source, f"INCR {NEIGHBOUR}")
     move_key(NEIGHBOUR, source, target)
-    check_refused(split)
+    check(str(split.ask("EXEC")).startswith("TRYAGAIN" if runner == "server" else "EXECABORT"), "EXEC with keys on both sides")
     left_behind = connect(source, f"WATCH {KEY}", "MULTI")
     move_key(KEY, source, target)
     equal([left_behind.ask("SET", KEY, "lost"), left_behind.ask("EXEC")], ["QUEUED", None], "replies after the key has moved")
@@ -103,15 +103,23 @@ def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster):
 
 
 def test_what_cannot_succeed_later_stays_an_error(cluster):
-    primary, target, replica = cluster
+    primary, _, replica = cluster
     for client, key in (connect(primary), FOREIGN), (connect(replica, "READONLY"), KEY):
         client.pipeline([["WATCH", KEY], ["MULTI"]])
         check("MOVED" in str(client.ask("SET", key, 1)), f"SET {key} is redirected")
-        check_refused(client)
-    open_slot(SLOT, primary, target)
-    no_touch = connect(primary, "CLIENT NO-TOUCH on", f"WATCH {KEY}", "MULTI", f"GET {KEY}")
-    check(no_touch.ask("EXEC") is not None, "a NO-TOUCH client is not told to start again, which would never help")
-    equal(primary.call("GET", KEY), "0", "the value")
+        check_aborted(client)
+
+
+def test_a_client_with_no_touch_follows_its_key_to_the_target(cluster, runner):
+    source, target, _ = cluster
+    open_slot(SLOT, source, target)
+    client = connect(source, "CLIENT NO-TOUCH on", f"WATCH {KEY}", "MULTI", f"INCR {KEY}")
+    cannot_look_up_keys = VERSION == "8.0" and runner == "module"
+    equal(client.ask("EXEC"), None if cannot_look_up_keys else [1], "EXEC while the key is at the source")
+    client.call("WATCH", KEY)
+    move_key(KEY, source, target)
+    equal(client.pipeline([["MULTI"], ["INCR", KEY], ["EXEC"]])[-1], None, "EXEC after the key has moved")
+    check(str(client.ask("WATCH", KEY)).startswith("ASK"), "the next WATCH is redirected")
 
 
 def test_nothing_runs_if_the_server_ignores_the_failure_of_a_watch(cluster):

@@ -5,7 +5,7 @@ if(VSWIM_SANITIZE STREQUAL "thread")
   return()
 endif()
 
-set(targets packet shard_log state_file stream datagram_seal cluster_command metadata resp sentinel dump_header)
+set(targets packet shard_log state_file stream datagram_seal cluster_command metadata resp sentinel dump_header module_messages)
 set(mutations 20000)
 set(heavy_mutations 1500) # a whole node, or many, per input
 
@@ -19,6 +19,8 @@ set(links_metadata vswim_core)
 set(links_resp vswim_core)
 set(links_sentinel vswim_sentinel)
 set(links_dump_header vswim_wire)
+set(links_module_messages vswim_base)
+set(sources_module_messages ${PROJECT_SOURCE_DIR}/src/module/loader/module_messages.cpp)
 set(sources_stream ${PROJECT_SOURCE_DIR}/src/runtime/frame.cpp)
 set(sources_dump_header ${PROJECT_SOURCE_DIR}/src/module/replication/dump_header.cpp)
 

@@ -18,7 +18,7 @@ ORDER = {
         "protocol", "registers", "views", "routing", "source", "messages", "node", "services", "policy", "data", "failover",
         "slots", "migration", "placement", "formation", "cutover", "role", "assembly", "status", "commands", "",
     ),  # fmt: skip
-    "module": ("server_api", "keyspace", "config", "replication", "filter", "clients", "commands", ""),
+    "module": ("server_api", "keyspace", "config", "loader", "replication", "filter", "clients", "commands", ""),
 }
 LARGEST_CYCLE = 8  # of files
 

@@ -7,14 +7,17 @@ namespace vswim::core {
 
 namespace {
 
+bool has_no_failover(const LocalNode& local, const NodeId& id) {
+  const auto* info = local.view.info(id);
+  return (id == local.self() && local.settings.replica_no_failover) || (info != nullptr && info->no_failover);
+}
+
 std::string flags_of(const LocalNode& local, const NodeId& id, contract::Health health) {
   std::string flags = id == local.self() ? "myself," : "";
   flags += local.view.is_primary(id) ? "master" : "slave";
   if (health == contract::Health::pfail) flags += ",fail?";
   if (health == contract::Health::fail) flags += ",fail";
-  const auto* info = local.view.info(id);
-  const bool own_setting = id == local.self() && local.settings.replica_no_failover;
-  if (own_setting || (info != nullptr && info->no_failover)) flags += ",nofailover";
+  if (has_no_failover(local, id)) flags += ",nofailover";
   return flags;
 }
 
@@ -81,6 +84,28 @@ std::vector<NodeId> replicas_of(const LocalNode& local, const NodeId& primary) {
     if (id != primary) replicas.push_back(id);
   }
   return replicas;
+}
+
+NodeId own_id(const LocalNode& local) { return local.self().is_nil() ? local.introduced_node : local.self(); }
+
+std::optional<NodeSummary> summary_of(const LocalNode& local, const NodeId& id, bool tls,
+                                      std::optional<bool> client_uses_ipv6) {
+  const bool is_self = id == own_id(local);
+  const auto* member = local.view.member(id);
+  if (member == nullptr && !is_self) return std::nullopt;
+  const NodeId& in_view = is_self ? local.self() : id;
+  const auto endpoint = client_uses_ipv6
+                            ? client_endpoint_of(local.view, local.settings, in_view, *client_uses_ipv6)
+                            : endpoint_of(local.view, local.settings, in_view);
+  NodeSummary summary;
+  summary.ip = endpoint.ip;
+  summary.port = endpoint.client_port(tls);
+  summary.no_failover = has_no_failover(local, in_view);
+  if (member == nullptr) return summary;
+  summary.is_primary = local.view.is_primary(id);
+  if (!summary.is_primary) summary.primary = local.view.primary_of(member->shard);
+  if (member->health != contract::Health::ok) summary.health = ToldHealth(local.view).of(*member);
+  return summary;
 }
 
 std::string node_line(const Components& c, const NodeId& id, const Caller& caller) {

@@ -94,8 +94,7 @@ void run_command(Components& c, status::Requests& status, const Invocation& call
     case Command::links: return reply(cluster_links(local));
     case Command::meet: return meet(c, call);
     case Command::migrateslots: return migrate_slots(c, call);
-    case Command::myid:
-      return reply(Reply::bulk((local.self().is_nil() ? local.introduced_node : local.self()).hex()));
+    case Command::myid: return reply(Reply::bulk(own_id(local).hex()));
     case Command::myshardid:
       return reply(Reply::bulk((local.shard().is_nil() ? local.introduced_shard : local.shard()).hex()));
     case Command::nodes: return reply(verbatim(cluster_nodes(c, call.caller)));

@@ -11,6 +11,9 @@ enum class OpenWay : std::uint8_t { none, out, in };
 
 OpenWay open_way(const LocalNode& local, Slot slot);
 
+NodeId own_id(const LocalNode& local);  // It is known before the provider's first event, too.
+std::optional<NodeSummary> summary_of(const LocalNode& local, const NodeId& id, bool tls,
+                                      std::optional<bool> client_uses_ipv6);
 std::string node_line(const Components& c, const NodeId& id, const Caller& caller);  // without a newline
 std::string cluster_nodes(const Components& c, const Caller& caller);
 Reply cluster_slots(const Components& c, const Caller& caller);

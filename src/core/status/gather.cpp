@@ -3,6 +3,7 @@
 #include "base/text.hpp"
 #include "core/formation/places.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/status/module_warnings.hpp"
 #include "core/status/verdict.hpp"
 
 namespace vswim::core::status {
@@ -171,6 +172,8 @@ Facts own_facts(const Components& c) {
     if (const auto offset = c.local.view.offset(id); offset && offset->may_stand) facts.heirs.push_back(id);
   }
   facts.keys = report.keys;
+  facts.modules = c.local.settings.modules;
+  facts.modules_in_cluster = c.local.settings.modules_in_cluster;
   facts.follows = c.cutover.following.is_follower();
   if (const auto lag = c.cutover.following.lag(c.local.clock.now))
     facts.follow_lag_ms = static_cast<std::uint64_t>(lag->ms()) + 1;
@@ -237,6 +240,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     cluster.shards.push_back(std::move(shard));
   }
   std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
+  for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   if (asked) discount_dead_voters(cluster);
   return cluster;
 }

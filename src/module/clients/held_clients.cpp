@@ -92,13 +92,15 @@ bool HeldClients::begin(Ctx* ctx, const std::shared_ptr<Held>& shared) {
   Held& held = *shared;
   auto& words = held.words.list;
   if (waits(held)) return false;
-  if (confirms(held) && lacks_replicas(held)) {
+  const bool needs_confirmation = confirms(held);
+  if (needs_confirmation && lacks_replicas(held)) {
     words.empty() ? transactions_.refuse(ctx, held.client, Confirmations::refused_text)
                   : void(api_.ReplyWithError(ctx, Confirmations::refused_text));
     return true;
   }
-  if (confirms(held) || runs_detached(held)) note_reads(held);
-  if (runs_detached(held)) {
+  const bool is_detached = runs_detached(held);
+  if (needs_confirmation || is_detached) note_reads(held);
+  if (is_detached) {
     auto work = words.empty() ? transactions_.exec_later(held.client)
                               : detached_.command(words, held.client, held.asking);
     const auto confirm = [this, weak = std::weak_ptr(shared)] {
@@ -112,9 +114,15 @@ bool HeldClients::begin(Ctx* ctx, const std::shared_ptr<Held>& shared) {
     });
     return false;
   }
-  const bool waits_for_word = confirms(held);
-  if (run(ctx, held) && waits_for_word) held.word = confirmations_.await(held.client);
+  if (run(ctx, held) && needs_confirmation) held.word = confirmations_.await(held.client);
   return tell(ctx, held);
+}
+
+void HeldClients::confirm_again(std::uint64_t client) {
+  for (const auto& held : held_) {
+    if (held->client == client && held->word && *held->word != Confirmations::State::unknown)
+      held->word = confirmations_.await(client);
+  }
 }
 
 void HeldClients::note_reads(Held& held) {

@@ -45,6 +45,8 @@ class HeldClients {
   void hold(Ctx* ctx, std::vector<String*> words, bool asking);
   // After every rebuild of the table: who may go is answered before the loop sleeps.
   void review(std::uint64_t table_builds);
+  // Another module has delayed a reply to this client, and may have written until now.
+  void confirm_again(std::uint64_t client);
   // Released clients whose write CLIENT PAUSE forbids for now are looked at again then.
   Instant deadline(Instant now) const { return paused_ ? now + pause_check : Instant::never(); }
   std::size_t size() const { return held_.size(); }

@@ -29,7 +29,7 @@ class Format {
 }  // namespace
 
 std::uint64_t RunAs::client_of(Ctx* ctx) const {
-  return acting_ != 0 ? acting_ : api_.GetClientId(outer_ ? outer_ : ctx);
+  return acting_ != 0 ? acting_ : clients_.id_of(api_, outer_ ? outer_ : ctx);
 }
 
 const Command* RunAs::part_of(const Command* named, String* const* arguments, int count) const {
@@ -42,12 +42,9 @@ const Command* RunAs::find(String* const* arguments, int count) const {
 }
 
 CallReply* RunAs::call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go) {
-  const std::string name(api_.text(arguments[0]));  // as its user typed it
   Ctx* before = std::exchange(outer_, outer_ ? outer_ : ctx);
-  filter_.call_begins({arguments, let_go ? static_cast<std::size_t>(count) : 0});
   CallReply* reply =
-      api_.CallAsTyped(ctx, name.c_str(), format, arguments + 1, static_cast<std::size_t>(count - 1));
-  filter_.call_ended();
+      filter_.call_for_client(ctx, format, {arguments, static_cast<std::size_t>(count)}, let_go);
   outer_ = before;
   return reply;
 }
@@ -72,15 +69,16 @@ Answer RunAs::late_answer(Ctx* ctx, CallReply* promise) const {
   return {api_, late};
 }
 
-void RunAs::came_late(CallReply* reply, void* late) const {
+std::uint64_t RunAs::came_late(CallReply* reply, void* late) const {
   const std::unique_ptr<std::shared_ptr<LateReply>> owned(static_cast<std::shared_ptr<LateReply>*>(late));
   (*owned)->reply = reply;
   (*owned)->has_come = true;
   waiting_.wake((*owned)->client);
+  return (*owned)->client;
 }
 
 bool RunAs::serves_nobody(Ctx* ctx) const {
-  if (clients_.find(api_.GetClientId(ctx)) || (acting_ != 0 && !outer_)) return false;
+  if (clients_.of(api_, ctx) || (acting_ != 0 && !outer_)) return false;
   errno = 0;
   const Reply asked(api_, api_.Call(ctx, "PING", "C"));
   return errno == ENOTSUP;
@@ -123,16 +121,16 @@ const char* RunAs::protocol() const {
   return acting_resp3_ ? "3" : "";
 }
 
-Answer RunAs::execute(Ctx* ctx, String** arguments, int count, bool let_go, bool admitted) {
+Answer RunAs::execute(Ctx* ctx, String** arguments, int count, const PartOfTransaction& part) {
   const Command* named = commands_.find(api_.text(arguments[0]));
   const Command* command = part_of(named, arguments, count);
   const Arguments words{api_, nullptr, count, arguments};
   if (command && command->script) {
     filter_.announce_script();
-    filter_.inner.script_begins(*command, words, filter_.router.slots_of(*command, words).slot);
+    const std::int32_t slot = filter_.router.slots_of(*command, words).slot;
+    filter_.inner.script_begins(*command, words, slot != KeySlots::no_slot ? slot : part.slot);
   }
-  if (command && command->name.starts_with("function")) filter_.router.functions_changed();
-  if (command && command->name.starts_with("acl")) filter_.access.users_changed();
+  if (command && !command->plain) filter_.note_effects(*command);
   Format format;
   format.add(serves_nobody(ctx) ? "v!E" : "v!EC").add(protocol());
   if (named && filter_.router.is_answered_here(*named, words)) {
@@ -143,11 +141,11 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, bool let_go, bool
     api_.FreeString(nullptr, order.front());
     return answer;
   }
-  if (!admitted) format.add(is_scriptable(command) ? "MS" : "M");
+  if (!part.is_admitted) format.add(is_scriptable(command) ? "MS" : "M");
   if (!command || !command->blocking)
     format.add("K");  // else the server ends when a module has its client wait
   if (!command || command->special != Special::publish || count != 3)
-    return answer_of(ctx, call(ctx, format.c_str(), arguments, count, let_go));
+    return answer_of(ctx, call(ctx, format.c_str(), arguments, count, part.releases_words));
   Answer answer = answer_of(ctx, call(ctx, format.c_str(), arguments, count));
   const bool done = answer.reply() && api_.CallReplyType(answer.reply()) == reply_type::integer;
   if (done && published_) published_(arguments, command->has_keys());

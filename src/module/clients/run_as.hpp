@@ -20,6 +20,12 @@
 
 namespace vswim::module {
 
+struct PartOfTransaction {
+  bool releases_words = false;  // Nobody needs them once the server has them (Filter::call_for_client).
+  bool is_admitted = false;     // The server has checked memory, role, disk and replicas.
+  std::int32_t slot = KeySlots::no_slot;  // A script that names no keys has to keep to it.
+};
+
 class RunAs {
  public:
   RunAs(const Api& api, Filter& filter, const OrderNames& names, const CommandTable& commands,
@@ -63,9 +69,8 @@ class RunAs {
   Verdict admit(Ctx* ctx, String** arguments, int count, bool asking);
 
   // Executes what was admitted. Blocking commands answer at once; that of others may come late (answer.hpp), since
-  // another module may have their client wait. `let_go`: nobody needs the words once the server has them (Filter::call_begins).
-  // `admitted`: memory, role, disk and replicas have been asked for.
-  Answer execute(Ctx* ctx, String** arguments, int count, bool let_go = false, bool admitted = false);
+  // another module may have their client wait.
+  Answer execute(Ctx* ctx, String** arguments, int count, const PartOfTransaction& part = {});
 
   // The same for a command that this module has answered with a call of it; the slot and the lease are asked first.
   Answer run_in_server(Ctx* ctx, String** arguments, int count);
@@ -74,8 +79,8 @@ class RunAs {
   // not asked (the call may outlive the user).
   Answer execute_or_wait(Ctx* ctx, String** arguments, int count);
 
-  // The server's callback: a late reply.
-  void came_late(CallReply* reply, void* late) const;
+  // The server's callback: a late reply. Returns the client that waits for it.
+  std::uint64_t came_late(CallReply* reply, void* late) const;
 
   // Admits and executes.
   Answer run(Ctx* ctx, String** arguments, int count, bool asking);

@@ -43,10 +43,8 @@ void TrackedReads::invalidate() {
   if (due_.empty()) return;
   const Api& api = filter_.api;
   for (const auto& [database, key] : std::exchange(due_, {})) {
-    Strings name(api);
-    name.add(key);
     api.SelectDb(filter_.ctx, database);
-    api.SignalModifiedKey(filter_.ctx, *name.data());
+    signal_modified(api, filter_.ctx, key);
   }
   api.SelectDb(filter_.ctx, 0);
 }

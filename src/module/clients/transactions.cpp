@@ -118,7 +118,7 @@ void Transactions::queue(Ctx* ctx, ClientState& client, const Command* command,
   if (client.aborted) return;
   CommandQueue& queue = filter_.queues.of(client.id);
   const Arguments arguments{api_, nullptr, static_cast<int>(words.size()), words.data()};
-  filter_.queues.add(queue, command, arguments, {client.queued_slot, client.queued_cross});
+  filter_.queues.add(queue, command, arguments, client.queued_keys);
   if (queue.bytes > ClientMemory::little && queue.bytes > memory_.of_a_query())
     api_.DeauthenticateAndCloseClient(ctx, client.id);
   if (filter_.queues.bytes() > ClientMemory::little) end_largest(ctx);
@@ -290,9 +290,7 @@ bool Transactions::run_all(Ctx* ctx, CommandQueue& queue, std::uint64_t id, bool
   bool admitted = queue.asks_first;  // the server asks once, not before each command
   for (const auto& queued : queue.commands) {
     const std::string_view error =
-        outcomes.of
-            .emplace_back(run(ctx, queued.command, &queue.words[queued.first], queued.count, id, admitted))
-            .answer.error();
+        outcomes.of.emplace_back(run(ctx, queue, queued, id, admitted)).answer.error();
     const bool refused = !queued.command || !queued.command->script;  // a script's error comes from within
     if (!admitted && refused && is_standing(error)) {
       outcomes.error = std::string(discarded_prefix).append(error);
@@ -319,9 +317,12 @@ bool Transactions::answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcom
   return true;
 }
 
-Transactions::Outcome Transactions::run(Ctx* ctx, const Command* command, String** words, int count,
+Transactions::Outcome Transactions::run(Ctx* ctx, CommandQueue& queue, const CommandQueue::Entry& entry,
                                         std::uint64_t client, bool admitted) {
-  const Arguments arguments{api_, nullptr, count, words};
+  const Command* command = entry.command;
+  String** words = &queue.words[entry.first];
+  const int count = entry.count;
+  const Arguments arguments = queue.arguments_of(api_, entry);
   if (command) {
     if (auto text = filter_.router.refusal_of(*command, arguments); !text.empty())
       return {{api_, std::move(text)}};
@@ -333,7 +334,7 @@ Transactions::Outcome Transactions::run(Ctx* ctx, const Command* command, String
     return {{api_, changed_acl_text(denial.error())}};
   }
   const bool scripts = command && command->script;
-  Answer answer = run_as_.execute(ctx, words, count, command && !scripts, admitted && !scripts);
+  Answer answer = run_as_.execute(ctx, words, count, {command && !scripts, admitted && !scripts, queue.slot});
   if (special == Special::readonly || special == Special::readwrite) {
     state = clients_.find(client);
     if (state && answer.error().empty())

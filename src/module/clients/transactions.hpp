@@ -72,7 +72,7 @@ class Transactions {
   bool answer(Ctx* ctx, std::uint64_t client, const Outcomes& outcomes);  // false: some have not come yet
   bool meets_conditions(Ctx* ctx, CommandQueue& queue, Outcomes& outcomes);
   std::string standing_refusal(Ctx* ctx, CommandQueue& queue);
-  Outcome run(Ctx* ctx, const Command* command, String** words, int count, std::uint64_t client,
+  Outcome run(Ctx* ctx, CommandQueue& queue, const CommandQueue::Entry& entry, std::uint64_t client,
               bool admitted);
   void limit(Outcomes& outcomes) const;  // counts the last answer, or drops it
 

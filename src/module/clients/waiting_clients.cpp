@@ -8,7 +8,7 @@ std::string WaitingClients::key_of(std::uint64_t client) { return "swim.waits:" 
 
 bool WaitingClients::wait(Ctx* ctx, Wait wait) {
   constexpr int cannot_wait = context_flag::script | context_flag::multi | context_flag::deny_blocking;
-  ClientState* client = clients_.find(api_.GetClientId(ctx));
+  ClientState* client = clients_.of(api_, ctx);
   if (!client || (api_.GetContextFlags(ctx) & cannot_wait) != 0) return false;
   auto waiting = std::make_unique<Waiting>(Waiting{client->id, std::move(wait), api_.GetSelectedDb(ctx)});
   String* key = api_.make(key_of(client->id));

@@ -127,8 +127,8 @@ void carry_out(const CommandContext& context, Ctx* ctx, std::uint64_t id, Client
 void carry_out(const CommandContext& context, Ctx* ctx, String** arguments, int count) {
   static std::vector<String*> spare;  // kept for the next; an order inside of this one has its own
   std::vector<String*> words = std::exchange(spare, {});
-  const std::uint64_t id = context.api.GetClientId(ctx);
-  ClientState* client = context.clients.find(id);
+  ClientState* client = context.clients.of(context.api, ctx);
+  const std::uint64_t id = client ? client->id : 0;
   String* word = client ? std::exchange(client->order_word, nullptr) : nullptr;
   const int first = word ? 0 : 1;  // without it the order's name stands before the command
   words.assign(arguments + first, arguments + count);

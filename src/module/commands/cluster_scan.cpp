@@ -138,7 +138,7 @@ std::string ClusterScan::type_of(Ctx* ctx, String* name, Key* key) const {
 
 bool ClusterScan::wanted(Ctx* ctx, const std::string& key, const ScanRequest& request) const {
   if (request.pattern && !glob_matches(*request.pattern, key)) return false;
-  if (!api_.may_open_keys) {
+  if (api_.key_lookup != KeyLookup::open) {
     const Reply type(api_, api_.Call(ctx, "TYPE", "b", key.data(), key.size()));
     return request.type ? equal_ignoring_case(type.text(), *request.type) : type.text() != "none";
   }

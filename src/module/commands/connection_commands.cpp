@@ -27,7 +27,7 @@ std::optional<std::int64_t> positive(std::string_view text) {
 
 void answer_asking(const CommandContext& context, Ctx* ctx, const std::vector<String*>&, bool) {
   const Api& api = context.api;
-  if (ClientState* client = context.clients.find(api.GetClientId(ctx))) client->asking = true;
+  if (ClientState* client = context.clients.of(api, ctx)) client->asking = true;
   api.ReplyWithSimpleString(ctx, "OK");
 }
 
@@ -53,7 +53,7 @@ bool before_readonly(Filter& filter, const Call& call) {
 
 void answer_readonly(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
   const Command* command = context.commands.find(context.api.text(words[0]));
-  if (ClientState* client = context.clients.find(context.api.GetClientId(ctx)))
+  if (ClientState* client = context.clients.of(context.api, ctx))
     set_readonly(*client, command && command->special == Special::readonly);
   context.api.ReplyWithSimpleString(ctx, "OK");
 }
@@ -154,7 +154,8 @@ bool before_password(Filter& filter, const Call& call) {
   const Arguments& arguments = call.arguments;
   call.client.rights_of = 0;  // it may be another user's in a moment
   const bool hello = call.command.name == "hello";
-  if (hello) call.client.resp3 = false;  // until the server says so
+  if (hello) call.client.resp3 = false;             // until the server says so
+  if (filter.situation.beside_others) return true;  // Another module may refuse the right password.
   if (!hello && arguments.count == 2) {
     filter.access.typed_password(call.client, arguments[1]);
     return true;

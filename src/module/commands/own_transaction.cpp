@@ -54,8 +54,7 @@ std::string refusal_to_queue(Filter& filter, const Call& call) {
     if (auto text = cluster_refusal(call.arguments); !text.empty()) return text;
   }
   const KeySlots keys = filter.router.slots_of(command, call.arguments);
-  call.client.queued_slot = keys.slot;
-  call.client.queued_cross = keys.cross;
+  call.client.queued_keys = keys;
   const Verdict verdict = filter.router.judge(call, keys, filter.fence.about_now(filter.table));
   // EXEC waits, nothing runs before. Where replies wait for replicas it also says that keys have moved, once all of them
   // have: of those that are here the other end may have a copy, when MIGRATE lost its connection.

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/text.hpp"
 #include "module/server_api/client_list.hpp"
 
 namespace vswim::module {
@@ -17,8 +18,8 @@ bool Publications::publishes_now(String** words, bool shard) {
   return true;
 }
 
-const std::vector<Audience::Copy>& Publications::copies(bool shard) {
-  const bool streams = table_.primary_here && !situation_.native_replica;
+const std::vector<Audience::Copy>& Publications::copies(bool shard, bool is_replicated) {
+  const bool streams = is_replicated && table_.primary_here && !situation_.native_replica;
   auto& known = known_copies_[shard ? 1 : 0];
   if (!known || known->builds != table_.builds || known->streams != streams)
     known = Copies{table_.builds, streams, audience_.copies(table_, shard, streams)};
@@ -26,10 +27,14 @@ const std::vector<Audience::Copy>& Publications::copies(bool shard) {
 }
 
 void Publications::on_published(String** words, bool shard) {
+  relay(api_.text(words[1]), api_.text(words[2]), shard, true);
+}
+
+void Publications::relay(std::string_view channel, std::string_view message, bool shard, bool is_replicated) {
   if (!node_ || !table_.policy.relays_messages) return;
-  const auto& to = copies(shard);
+  const auto& to = copies(shard, is_replicated);
   if (to.empty()) return;
-  Published published{shard, false, std::string(api_.text(words[1])), std::string(api_.text(words[2]))};
+  Published published{shard, false, std::string(channel), std::string(message)};
   if (published.channel.size() + published.message.size() > published_bytes_max) {
     if (!std::exchange(told_of_long_, true))
       log_.warning("messages of more than 255 KiB are published in the shard only (said once)");
@@ -37,18 +42,26 @@ void Publications::on_published(String** words, bool shard) {
   }
   for (const auto& copy : to) {
     published.replicate = copy.replicate;
-    node_->submit(contract::SendToCore{copy.to, encode_published(published)});
+    node_->submit(contract::SendToCore{copy.to, encode_published(published), true});
   }
 }
 
-// Inside of a script, or of EXEC, it was judged as a whole; what another module calls cannot wait.
+// Inside of a script, or of EXEC, it was judged as a whole. What another module calls is not replicated, as in a native cluster:
+// the call may forbid that, or come during a pause.
 void Publications::answer(Ctx* ctx, const std::vector<String*>& words, bool asking) {
   std::vector<String*> list = words;
   const int count = static_cast<int>(list.size());
-  constexpr int queued = context_flag::multi | context_flag::script;
-  const bool alone = clients_.find(api_.GetClientId(ctx)) && (api_.GetContextFlags(ctx) & queued) == 0;
+  const bool is_nested = (api_.GetContextFlags(ctx) & (context_flag::multi | context_flag::script)) != 0;
+  if (!is_nested && clients_.of(api_, ctx) == nullptr) {
+    const std::string name(api_.text(words[0]));
+    const Answer local(api_, api_.CallAsTyped(ctx, name.c_str(), "vE", list.data() + 1, list.size() - 1));
+    const bool shard = equal_ignoring_case(name, api_.names.of("spublish"));
+    if (local.reply() != nullptr && local.error().empty())
+      relay(api_.text(words[1]), api_.text(words[2]), shard, false);
+    return void(local.pass_on(ctx, 0));
+  }
   const Answer answer =
-      alone ? run_as_.run(ctx, list.data(), count, asking) : run_as_.execute(ctx, list.data(), count);
+      is_nested ? run_as_.execute(ctx, list.data(), count) : run_as_.run(ctx, list.data(), count, asking);
   answer.pass_on(ctx, run_as_.client_of(ctx));
 }
 

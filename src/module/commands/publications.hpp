@@ -37,6 +37,8 @@ class Publications {
   // The server is about to publish it: the others are told. False: it cannot publish now.
   bool publishes_now(String** words, bool shard);
   void on_published(String** words, bool shard);
+  // Sends copies to the other nodes. `is_replicated`: a primary's replicas get it by replication.
+  void relay(std::string_view channel, std::string_view message, bool shard, bool is_replicated);
   // Where this module publishes it instead.
   void answer(Ctx* ctx, const std::vector<String*>& words, bool asking);
   // Copies of what other nodes published, and who they are.
@@ -60,7 +62,7 @@ class Publications {
     bool streams = false;
     std::vector<Audience::Copy> list;
   };
-  const std::vector<Audience::Copy>& copies(bool shard);
+  const std::vector<Audience::Copy>& copies(bool shard, bool is_replicated);
   std::optional<Copies> known_copies_[2];  // of PUBLISH and of SPUBLISH, while nothing changes
   std::deque<Published> heard_;            // copies that wait to be published here
   std::uint64_t dropped_ = 0, subscribers_builds_ = 0;

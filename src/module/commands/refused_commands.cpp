@@ -5,6 +5,7 @@
 #include "base/text.hpp"
 #include "core/registers/slots.hpp"
 #include "module/commands/glob.hpp"
+#include "module/loader/loader.hpp"
 #include "module/server_api/databases.hpp"
 
 namespace vswim::module {
@@ -61,6 +62,12 @@ std::string refused_sort(int server_version, const CommandWords& words) {
     }
   }
   return {};
+}
+
+std::string refused_module_load(int, const CommandWords& words) {
+  const bool loads = words.size() > 2 && equal_ignoring_case(words[1].substr(0, 4), "load");
+  const std::string reason = loads ? why_loader_is_needed(std::string(words[2])) : "";
+  return reason.empty() ? "" : "ERR " + reason;
 }
 
 std::string refused_replicaof(int, const CommandWords&) {

@@ -17,6 +17,7 @@ std::string refused_swapdb(int server_version, const CommandWords& words);
 std::string refused_move(int server_version, const CommandWords& words);
 std::string refused_copy(int server_version, const CommandWords& words);
 std::string refused_sort(int server_version, const CommandWords& words);
+std::string refused_module_load(int server_version, const CommandWords& words);
 std::string refused_replicaof(int server_version, const CommandWords& words);
 std::string refused_failover(int server_version, const CommandWords& words);
 

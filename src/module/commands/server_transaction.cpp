@@ -69,10 +69,6 @@ bool module_can_run(Filter& filter, const ClientState& client, CommandQueue& que
 
 Verdict judge_exec(Filter& filter, ClientState& client, CommandQueue& queue, Instant now) {
   if (queue.is_abandoned) return {Decision::tryagain, previous_errors_text};
-  // Keys cannot be looked up in the filter for a client with CLIENT NO-TOUCH. It would be useless to start again with WATCH.
-  if (client.no_touch && queue.slot != ClientState::no_slot &&
-      core::keys_matter(filter.table, static_cast<core::Slot>(queue.slot)))
-    return {client.watching ? Decision::tryagain : Decision::hold, Router::held_text};
   Verdict verdict = filter.router.judge(queue, client, client.transaction_asking, now);
   if (verdict.decision != Decision::serve) return verdict;
   // After a pause, the server would run EXEC without another look at the lease.
@@ -106,13 +102,7 @@ void let_server_run(Filter& filter, const ClientState& client, CommandQueue& que
   filter.inner.let_through(queue.needs_ownership ? now : Instant{});
   if (queue.needs_ownership) filter.fence.served(filter.table);
   for (const auto& entry : queue.commands) {
-    const Command* command = entry.command;
-    if (command == nullptr || command->plain) continue;
-    if (command->name.starts_with("function")) {
-      filter.router.functions_changed();
-    } else if (command->name.starts_with("acl") || command->special == Special::password) {
-      filter.access.users_changed();
-    }
+    if (entry.command != nullptr && !entry.command->plain) filter.note_effects(*entry.command);
   }
 }
 
@@ -127,6 +117,38 @@ void refuse_exec(Filter& filter, const Call& call, const CommandQueue& queue, co
   filter.statistics.rejected(call.command.name);
   discard_transaction(call.client.id);
   filter.replacement.say(call.arguments, text);
+}
+
+// Returns false if the module cannot run this transaction.
+bool take_over(Filter& filter, const Call& call, CommandQueue& queue) {
+  if (!module_can_run(filter, call.client, queue)) return false;
+  take_over_transaction(call.client);
+  in_own_transaction(filter, call);
+  return true;
+}
+
+// The module evaluates the conditions, whose keys may be in any slot.
+void exec_with_conditions(Filter& filter, const Call& call, CommandQueue& queue, Instant now) {
+  if (take_over(filter, call, queue)) return;
+  if (!parse_exec_conditions(call.arguments.words())) return abort_exec(filter, call, now);
+  const auto text = std::string(discarded_prefix) +
+                    "conditions work neither after WATCH nor with commands that only the server can run";
+  refuse_exec(filter, call, queue, {Decision::tryagain, text}, now);
+}
+
+void plain_exec(Filter& filter, const Call& call, CommandQueue& queue, Instant now) {
+  if (filter.inner.user_script_runs()) return;  // The server aborts the transaction with BUSY.
+  ClientState& client = call.client;
+  const Verdict verdict = judge_exec(filter, client, queue, now);
+  const bool waits = verdict.decision == Decision::hold;
+  if (filter.watches.is_interrupted(client, queue.changes, now) || (waits && filter.watches.fail(client)))
+    return filter.fence.late_command(filter.table, now, client.id);
+  if (waits && take_over(filter, call, queue)) return;
+  if (verdict.decision != Decision::serve) return refuse_exec(filter, call, queue, verdict, now);
+  const SlotRules rules = slot_rules_of_scripts(filter, queue);
+  if (rules.one_slot && rules.several_slots && take_over(filter, call, queue)) return;
+  let_server_run(filter, client, queue, now);
+  if (queue.runs_long) filter.inner.transaction_begins(queue.slot, rules.several_slots);
 }
 
 }  // namespace
@@ -149,10 +171,9 @@ bool before_unwatch(Filter& filter, const Call& call) {
 
 bool before_multi(Filter& filter, const Call& call) {
   const ClientState& client = call.client;
-  // The filter cannot look for the keys of a client with CLIENT NO-TOUCH, and such a transaction could not be taken over later.
-  const bool cannot_look_for_keys = client.no_touch && (client.watching || call.caching);
   begin_transaction(filter, call,
-                    !filter.situation.server_transactions || filter.confirms(client) || cannot_look_for_keys);
+                    !filter.situation.server_transactions ||
+                        filter.must_run_transaction(client, client.watching || call.caching));
   return true;
 }
 
@@ -183,11 +204,8 @@ bool on_queued(Filter& filter, const Call& call) {
     return false;
   // A replica that is about to become the primary would refuse a write.
   if (filter.table.arriving && (command.write || command.script) &&
-      module_can_run(filter, client, filter.queues.of(client.id))) {
-    take_over_transaction(client);
-    in_own_transaction(filter, call);
+      take_over(filter, call, filter.queues.of(client.id)))
     return true;
-  }
   const Command* part = command.container ? filter.router.subcommand(command, call.arguments) : &command;
   if (command.name.empty() || part == nullptr) {
     keep(filter, call, nullptr, {});
@@ -210,39 +228,10 @@ bool before_exec(Filter& filter, const Call& call) {
   client.end_transaction();
   CommandQueue& queue = filter.queues.of(client.id);
   const Instant now = filter.time_for(queue);
-  const auto takes_over = [&] {
-    if (!module_can_run(filter, client, queue)) return false;
-    take_over_transaction(client);
-    in_own_transaction(filter, call);
-    return true;
-  };
-  if (call.arguments.count != 1) {  // The module evaluates conditions, whose keys may be in any slot.
-    if (takes_over()) return true;
-    const std::string text =
-        std::string(discarded_prefix) +
-        "conditions work neither after WATCH nor with commands that only the server can run";
-    parse_exec_conditions(call.arguments.words())
-        ? refuse_exec(filter, call, queue, {Decision::tryagain, text}, now)
-        : abort_exec(filter, call, now);
-  } else if (!filter.inner
-                  .user_script_runs()) {  // During a script, the server aborts the transaction with BUSY.
-    const Verdict verdict = judge_exec(filter, client, queue, now);
-    const bool waits = verdict.decision == Decision::hold;
-    if (filter.watches.is_interrupted(client, queue.changes, now, !client.no_touch) ||
-        (waits && filter.watches.fail(client))) {
-      filter.fence.late_command(filter.table, now, client.id);
-    } else if (verdict.decision == Decision::serve) {
-      const SlotRules rules = slot_rules_of_scripts(filter, queue);
-      if (rules.one_slot && rules.several_slots && takes_over()) return true;
-      let_server_run(filter, client, queue, now);
-      if (queue.runs_long) filter.inner.transaction_begins(queue.slot, rules.several_slots);
-    } else if (waits && takes_over()) {
-      return true;
-    } else {
-      refuse_exec(filter, call, queue, verdict, now);
-    }
-  }
-  filter.queues.release(queue);  // The server packs a value only while nobody else holds it.
+  call.arguments.count == 1 ? plain_exec(filter, call, queue, now)
+                            : exec_with_conditions(filter, call, queue, now);
+  if (client.own_exec) return true;  // The module has taken the transaction over.
+  filter.queues.release(queue);      // The server packs a value only while nobody else holds it.
   filter.watches.forget(client);
   return true;
 }

@@ -69,7 +69,8 @@ bool before_role(Filter& filter, const Call& call) {
 void answer_role(const CommandContext& context, Ctx* ctx, const std::vector<String*>&, bool) {
   const Api& api = context.api;
   const std::string_view role = role_instead(context.filter);
-  if (role.empty()) return void(Answer(api, api.Call(ctx, "ROLE", "0E")).pass_on(ctx, api.GetClientId(ctx)));
+  if (role.empty())
+    return void(Answer(api, api.Call(ctx, "ROLE", "0E")).pass_on(ctx, context.clients.id_of(api, ctx)));
   api.ReplyWithArray(ctx, 1);
   api.ReplyWithStringBuffer(ctx, role.data(), role.size());
 }

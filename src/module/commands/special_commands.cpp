@@ -94,7 +94,7 @@ constexpr SpecialCommand special_commands[] = {
     {.kind = Special::migrate, .ours = names_keys_first, .answer = answer_migrate},
     {.kind = Special::flush},
     {.kind = Special::stream_read},
-    {.kind = Special::module_load},
+    {.kind = Special::module_load, .refused = refused_module_load},
 
     // ---- what no failover may lose ----
     {.kind = Special::wait, .before = before_wait, .answer = answer_wait},

@@ -113,7 +113,7 @@ inline constexpr Setting own_settings[] = {
      Changed::by_config_set, "limit for MIGRATESLOTS from this node, e.g. `10mb`; 0: none"},
     {"migratable-modules", TextSetting{&OwnSettings::migratable_modules, nullptr, "bf,json,ReJSON,search"},
      Changed::by_config_set,
-     "other modules that are [safe during slot migrations](applications.md#other-modules), separated by "
+     "other modules that are [safe during slot migrations](modules.md#moving-slots), separated by "
      "commas"},
     {"min-sync-replicas", NumberSetting{&OwnSettings::min_sync_replicas, 0, 0, 10}, Changed::by_config_set,
      "replies wait until so many replicas [have the data](applications.md#replies-that-survive-a-failover)"},

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "module/server_api/directives.hpp"
 
 namespace vswim::module {
 
@@ -18,6 +19,23 @@ std::string without_settings(std::string_view file, const std::vector<std::strin
     if (!named) result += line;
     file.remove_prefix(line.size());
   }
+  return result;
+}
+
+std::string with_own_module_first(std::string_view file) {
+  auto lines = split(file, '\n');
+  const auto first_guest =
+      std::ranges::find_if(lines, [](auto line) { return loads_guest(split_directive(line)); });
+  if (first_guest == lines.end()) return std::string(file);
+  const std::string library = split_directive(*first_guest)[1];
+  const auto own = std::find_if(first_guest, lines.end(), [&](auto line) {
+    const Directive words = split_directive(line);
+    return loads_module(words) && !loads_guest(words) && words[1] == library;
+  });
+  if (own != lines.end()) std::rotate(first_guest, own, own + 1);
+  std::string result;
+  for (const auto line : lines) result.append(line).push_back('\n');
+  result.pop_back();
   return result;
 }
 

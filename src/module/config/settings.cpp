@@ -171,6 +171,18 @@ core::Settings Settings::for_core() const {
   settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
   settings.is_no_seed = settings.seeds != 0 && (!seed_lookup_ || seed_lookup_->omits_this_server);
   settings.warnings = warnings_;
+  settings.modules = {module_name};
+  for (const auto& other : modules_) {
+    std::string name = other.name;
+    std::ranges::replace_if(
+        name,
+        [](char c) {
+          return !plain_name({&c, 1}, 1);
+        },
+        '_');
+    if (other.finds_cluster) settings.modules_in_cluster.push_back(name);
+    settings.modules.push_back(std::move(name));
+  }
   settings.migration_obstacle = migration_obstacle();
   if (own.rebalance && own.slots && !settings.migration_obstacle.empty())
     settings.warnings.push_back("swim.rebalance moves no slots: " + settings.migration_obstacle);
@@ -306,7 +318,7 @@ void Settings::clean_configuration_file() const {
   std::vector<std::string_view> not_ours{"replicaof", "slaveof", backlog_ttl};
   if (chose_sync_delay_ && ServerSettings::read(api_, ctx_).number(sync_delay, 0) == 0)
     not_ours.push_back(sync_delay);
-  const std::string cleaned = without_settings(text, not_ours);
+  const std::string cleaned = with_own_module_first(without_settings(text, not_ours));
   if (cleaned == text) return;
   if (!runtime::replace_file(path, cleaned, runtime::Lasts::power_loss))
     log_.warning("CONFIG REWRITE left this module's settings in " + path + "; a replicaof there is ignored");

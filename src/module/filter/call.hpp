@@ -44,11 +44,6 @@ struct Arguments {
   }
 };
 
-struct KeySlots {
-  std::int32_t slot = ClientState::no_slot;  // of the first key
-  bool cross = false;                        // Another key has another slot.
-};
-
 struct Call {
   const Arguments& arguments;
   const Command& command;
@@ -72,7 +67,7 @@ inline void take_over_transaction(ClientState& client) {
   discard_transaction(client.id);
   client.end_transaction();
   client.begin_own_transaction(client.transaction_asking);
-  client.aborted = std::exchange(client.watching, false);
+  client.watching = false;
 }
 
 }  // namespace vswim::module

@@ -7,10 +7,11 @@
 #include <cstdint>
 #include <vector>
 
+#include "module/server_api/addresses.hpp"
+
 namespace vswim::module {
 
 struct Command;
-struct String;
 
 // What this module is to do with a command that it has taken from the server (orders.hpp).
 enum class Order : std::uint8_t {
@@ -24,10 +25,17 @@ enum class Order : std::uint8_t {
   discard,  //
 };
 
-struct ClientState {
+struct KeySlots {
   static constexpr std::int32_t no_slot = -1;
+  std::int32_t slot = no_slot;  // of the first key
+  bool cross = false;           // Another key has another slot.
+};
+
+struct ClientState {
+  static constexpr std::int32_t no_slot = KeySlots::no_slot;
 
   std::uint64_t id = 0;                 // 0: empty cell (the server's ids start at 1)
+  const void* address = nullptr;        // of the server's client (ClientTable::verified)
   std::int32_t waiting_slot = no_slot;  // its last command may wait for keys of this slot, in the server
   bool waiting_writes = false;
   Order order = Order::none;          // what the filter left for its last command
@@ -66,10 +74,9 @@ struct ClientState {
   bool transaction_writes = false;
   // A transaction of this module's own (transactions.hpp).
   bool own_transaction = false;
-  bool aborted = false;                // a command was refused when it was queued
-  bool own_exec = false;               // EXEC was this client's last command.
-  bool queued_cross = false;           // the command that is being queued has keys of several slots,
-  std::int32_t queued_slot = no_slot;  // and this is the first one's
+  bool aborted = false;    // a command was refused when it was queued
+  bool own_exec = false;   // EXEC was this client's last command.
+  KeySlots queued_keys{};  // of the command that is being queued
 
   // It is blocked, and will be judged before it does anything: here, in an order that CLIENT PAUSE has put
   // off, or when the routing changes.
@@ -94,6 +101,23 @@ class ClientTable {
       if (cells_[at].id == 0) return nullptr;
     }
   }
+  // When a module replies from a thread, the server copies that client's id to one of its internal clients, and later runs calls
+  // and scripts with it. The first command with an id is always the connection's own. Returns null for such a copy.
+  ClientState* verified(ClientState* client, const void* address) const {
+    if (client == nullptr || !compares_addresses) return client;
+    if (client->address == nullptr) client->address = address;
+    return client->address == address ? client : nullptr;
+  }
+  // The connection that a context serves, if any.
+  ClientState* of(const Api& api, Ctx* ctx) {
+    return verified(find(api.GetClientId(ctx)), client_address(ctx));
+  }
+  std::uint64_t id_of(const Api& api, Ctx* ctx) {
+    const ClientState* client = of(api, ctx);
+    return client != nullptr ? client->id : 0;
+  }
+  bool compares_addresses = false;  // The server's contexts have the expected layout.
+
   std::size_t size() const { return size_; }
   template <class Visit>
   void each(Visit visit) {

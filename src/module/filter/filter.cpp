@@ -15,6 +15,8 @@ using core::Decision;
 
 namespace {
 
+constexpr std::string_view disguise = "swim.call";
+
 // Of an order that may wait before it runs. A server that is a replica then, or is one now and about to be primary, would
 // refuse a write, which this module judges anew. What else the server has against writes it says when the command runs, as
 // it does in scripts.
@@ -28,6 +30,11 @@ bool may_run_script(const Command& command, ClientState& client) {
   if (command.special == Special::multi) client.sent_script_since_multi = false;
   client.sent_script_since_multi |= command.script;
   return command.script || (command.special == Special::exec && client.sent_script_since_multi);
+}
+
+KeyLookup lookup_without_touching(const Api& api) {
+  constexpr int first_with_safe_calls = 0x00080100;  // 8.1
+  return api.GetServerVersion() >= first_with_safe_calls ? KeyLookup::call : KeyLookup::approximate;
 }
 
 }  // namespace
@@ -57,8 +64,14 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   const std::uint64_t id = api.CommandFilterGetClientId(filter);
   ClientState* client = clients_.find(id);
   const Command* command = commands_.find(arguments[0]);
+  if (situation.beside_others) {
+    client = clients_.verified(client, client_address(filter));
+    if (client && command && command->of_module)
+      client->rights_of = 0;  // It may log the client in as another user.
+  }
   if (!command && OrderNames::is_internal(arguments[0])) return on_own_name(arguments, client);
   if (!client) return on_nobodys_command(id, command, arguments);
+  const KeyLookupScope lookup(api, client->no_touch ? lookup_without_touching(api) : KeyLookup::open);
   if (situation.counting_usage && calls_ == 0) hooks.before(id);
   if (situation.script_silence != Duration{} && command && may_run_script(*command, *client))
     announce_script();
@@ -114,6 +127,11 @@ Access::Verdict Filter::foresee(const Call& call) {
   return access.of(call.client, words_.data(), call.arguments.count);
 }
 
+void Filter::note_effects(const Command& command) {
+  if (command.name.starts_with("function")) router.functions_changed();
+  if (command.name.starts_with("acl") || command.special == Special::password) access.users_changed();
+}
+
 void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments) {
   if (!command) return;
   if (command->special == Special::functions) router.functions_changed();
@@ -151,13 +169,33 @@ bool Filter::is_stream(std::uint64_t id) {
   return true;
 }
 
-void Filter::on_command_during_call(FilterCtx* filter) {
-  if (!call_expected_) {
-    if (calls_ > 0) look_at(filter, false);
-    return;
-  }
+// The filters of other modules come before this one, and must not rewrite a command twice. So they see it under another name.
+CallReply* Filter::call_for_client(Ctx* context, const char* format, std::span<String*> words,
+                                   bool releases_words) {
+  const std::string name(situation.beside_others ? disguise : api.text(words.front()));
+  const auto rest = words.subspan(situation.beside_others ? 0 : 1);
+  call_expected_ = true;
+  let_go_ = words.first(releases_words ? words.size() : 0);
+  ++calls_;
+  CallReply* reply = api.CallAsTyped(context, name.c_str(), format, rest.data(), rest.size());
+  --calls_;
   call_expected_ = false;
+  let_go_ = {};
+  return reply;
+}
+
+void Filter::on_command_during_call(FilterCtx* filter) {
+  const bool is_expected = call_expected_ && (!situation.beside_others ||
+                                              api.text(api.CommandFilterArgGet(filter, 0)) == disguise);
+  if (!is_expected) return calls_ > 0 ? look_at(filter, false) : void();
+  call_expected_ = false;
+  if (situation.beside_others) api.CommandFilterArgDelete(filter, 0);
   for (String*& word : std::exchange(let_go_, {})) api.FreeString(nullptr, std::exchange(word, nullptr));
+}
+
+void Filter::no_command_runs() {
+  inner.no_command_runs();
+  if (inner.client() == stream_) inner.outermost(0, false, false);
 }
 
 void Filter::runs_now(std::uint64_t client, Instant owned_at, bool asking) {
@@ -272,7 +310,7 @@ void Filter::on_keys(const Call& call) {
 
 void Filter::on_watch(const Call& call, bool is_held) {
   if (foresee(call) == Access::Verdict::refused) return;
-  watches.on_watch(call, situation.native_replica && !is_held, confirms(call.client));
+  watches.on_watch(call, situation.native_replica && !is_held, must_run_transaction(call.client, true));
 }
 
 void Filter::on_keyless(const Call& call) {
@@ -373,18 +411,14 @@ bool Filter::puts_off(const Call& call, std::int32_t slot) {
 bool Filter::is_refused_now(const Call& call) {
   if (!call.command.write || call.command.noscript) return false;
   call.arguments.copy_to(words_);
-  const std::string name(call.arguments[0]);
-  call_begins();
-  const Answer refusal(api, api.CallAsTyped(ctx, name.c_str(), call.command.blocking ? "vDS" : "vDMS",
-                                            words_.data() + 1, static_cast<std::size_t>(words_.size() - 1)));
-  call_ended();
+  const Answer refusal(api, call_for_client(ctx, call.command.blocking ? "vDS" : "vDMS", words_, false));
   return !refusal.error().empty();
 }
 
 // True: it waits in this module's hands. Few do, and the server serves what is there already.
 bool Filter::on_blocking(const Call& call, std::int32_t slot, bool held) {
   if (!asks_to_wait(call.command, call.arguments)) return false;
-  const bool can_look = !call.client.no_touch && call.command.special != Special::stream_read;
+  const bool can_look = api.key_lookup == KeyLookup::open && call.command.special != Special::stream_read;
   // The server crashes if a call that another module has blocked is aborted.
   if (!held && (call.command.of_module || !hooks.may_wait_here(call.client) ||
                 (can_look && router.finds_a_key(call.command, call.arguments)))) {

@@ -56,20 +56,11 @@ class Filter {
   void on_command(FilterCtx* filter) {
     api.calls == 0 ? look_at(filter, false) : on_command_during_call(filter);
   }
-  // `let_go`: words that the call has taken over by the time it comes by here; they are released and set to null.
-  // The server packs values only while it is the only one that holds them.
-  void call_begins(std::span<String*> let_go = {}) {
-    call_expected_ = true;
-    let_go_ = let_go;
-    ++calls_;
-  }
-  void call_ended() {
-    call_expected_ = false;
-    let_go_ = {};
-    --calls_;
-  }
+  // Runs a command that has passed the filter before. With `releases_words`, the words are released and set to null as soon as the
+  // call has them, because the server packs a value only while nobody else holds it.
+  CallReply* call_for_client(Ctx* context, const char* format, std::span<String*> words, bool releases_words);
   // While an order is carried out, this module's own calls are nobody's commands: only those count that begin
-  // with call_begins().
+  // with call_for_client().
   class OrderRuns {
    public:
     explicit OrderRuns(Filter& filter) : filter_(filter), calls_(std::exchange(filter.calls_, 0)) {}
@@ -84,6 +75,8 @@ class Filter {
   // A command of `client` is about to run that did not come this way; the fence has to know when it needs
   // ownership, which was there at `owned_at` (else never).
   void runs_now(std::uint64_t client, Instant owned_at, bool asking);
+  // What other modules call from now on is not part of any command.
+  void no_command_runs();
   void announce_script() const {
     if (situation.script_silence != Duration{}) hooks.script_may_begin();
   }
@@ -98,6 +91,12 @@ class Filter {
                           : client.confirms == ClientState::Confirms::yes;
     return (asks || client.brings_keys) && !situation.native_replica;
   }
+  // Without an exact lookup, the filter could not judge this client's transaction at EXEC, and could not take it over either.
+  bool must_run_transaction(const ClientState& client, bool has_watch_or_caching) const {
+    return confirms(client) || (has_watch_or_caching && api.key_lookup == KeyLookup::approximate);
+  }
+  // For a command that runs without passing the filter on its own, and may change what is cached about functions or users.
+  void note_effects(const Command& command);
   // Whether the server will run what concerns the connection itself. Asked before that is noted of a client; what else
   // the server has against commands it has not against these.
   Access::Verdict foresee(const Call& call);
@@ -114,8 +113,8 @@ class Filter {
   }
   // This is for a command after WATCH that cannot be queued here. Returns true if EXEC will reply nil, so that it does not matter.
   bool ends_with_nil(const Call& call) {
-    return !inner.user_script_runs() && watches.is_interrupted(call.client, call.command.write,
-                                                               time_for(call.command), !call.client.no_touch);
+    return !inner.user_script_runs() &&
+           watches.is_interrupted(call.client, call.command.write, time_for(call.command));
   }
   // Since 8.1 a module cannot have connections with subscriptions wait.
   bool cannot_wait(const ClientState& client) const;

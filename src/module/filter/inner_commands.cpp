@@ -55,7 +55,8 @@ void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
   if (command.write &&
       (situation_.native_replica
            ? !user_script_runs() || (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0
-           : outer().let_through == Instant{} && !core::leads_set(table_, runtime::instant_now())))
+           : outer().let_through == Instant{} &&
+                 (table_.writes_held || !core::leads_set(table_, runtime::instant_now()))))
     error = router_.refusal_in_set(true).text;
   if (!error.empty() && user_may(arguments)) replacement_.say(arguments, error);
 }
@@ -111,6 +112,9 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   const Instant at = outermost.let_through == Instant{} ? runtime::instant_now() : outermost.let_through;
   if (situation_.exporting) router_.note_silent(*actual, arguments, query.slot);
   const Decision decision = router_.decide(query, *actual, arguments, at);
+  // A write from a timer or a thread of another module could come after the successor has caught up.
+  if (decision == Decision::hold && actual->write && outermost.let_through == Instant{})
+    return error(Router::held_text);
   // What holds a script's writes waits for its end before it counts on them; a fenced slot is the exception.
   const bool passes =
       !keys.cross && (decision == Decision::serve ||

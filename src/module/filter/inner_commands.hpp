@@ -48,7 +48,7 @@ class InnerCommands {
   // Else nobody's command is the primary's, or a call of another module.
   bool user_script_runs() const;
   // What other modules do now is part of no command.
-  void loop_sleeps() {
+  void no_command_runs() {
     script_passed_ = false;
     current_ = {current_.client};
   }

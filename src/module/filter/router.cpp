@@ -133,9 +133,8 @@ core::RouteQuery Router::query_on(const Call& call, core::Slot slot) {
 }
 
 Decision Router::decide(const core::RouteQuery& query, const Command& command, const Arguments& arguments,
-                        Instant now, bool look) {
+                        Instant now) {
   if (!core::keys_matter(table_, query.slot)) return core::decide(table_, query, now);
-  if (!look) return Decision::hold;
   if (leaves_database(command, arguments) && (!situation_.native_replica || query.readonly_client))
     return Decision::tryagain;
   KeysHereCounter counter(api_, ctx_, command.special == Special::migrate);
@@ -156,6 +155,7 @@ Decision Router::decide_watched(const ClientState& client, std::string_view key,
 
 // A replica tells READONLY clients where a key went, also who wants to write it.
 Decision Router::decide_by_keys(core::RouteQuery query, const core::KeysHere& keys, Instant now) {
+  if (api_.key_lookup == KeyLookup::approximate && keys.present > 0) return Decision::hold;
   const Decision decision = core::decide_open(table_, query, keys, now);
   if (decision != Decision::moved || !query.readonly_client || !situation_.native_replica) return decision;
   query.write = false;
@@ -240,9 +240,6 @@ Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
   const auto slot = static_cast<core::Slot>(keys.slot);
   if (!keys.cross && !situation_.exporting && core::serves_as_ever(table_, slot, now)) return {};
   const core::RouteQuery query = query_on(call, slot);
-  // The server looks at a command in the filter that its client does not have yet: CLIENT NO-TOUCH would not
-  // hold for what is looked up there.
-  const bool look = !call.arguments.filter || !client.no_touch;
   // Since 9.0 the keys of a transaction are looked for when EXEC comes.
   const bool is_queued = client.own_transaction || (client.in_transaction && situation_.server_transactions);
   const bool later = call.arguments.filter && is_queued && api_.GetServerVersion() >= several_databases &&
@@ -252,8 +249,8 @@ Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
   const bool nobodys =
       table_.owner[slot] == core::RoutingTable::unowned && table_.outside_of(slot) == nullptr;
   if (!keys.cross || nobodys) {
-    decision = later ? core::decide_open(table_, query, {}, now)
-                     : decide(query, call.command, call.arguments, now, look);
+    decision =
+        later ? core::decide_open(table_, query, {}, now) : decide(query, call.command, call.arguments, now);
   }
   if (decision == Decision::hold && client.in_transaction) return {};  // nothing runs before EXEC
   if (decision == Decision::serve && situation_.exporting) note_silent(call.command, call.arguments, slot);

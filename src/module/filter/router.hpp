@@ -21,6 +21,8 @@ namespace vswim::module {
 struct Situation {              // kept up to date by the host
   bool native_replica = false;  // the server replicates from somebody
   bool loading = false, arbiter = false;
+  bool beside_others =
+      false;          // Another module has been loaded. What it did may outlast it, so this stays true.
   bool deaf = false;  // the server tells of no write (server_api/databases.hpp)
   bool allow_reads_when_down = false;
   bool allow_pubsubshard_when_down = true;
@@ -88,9 +90,8 @@ class Router {
   bool is_answered_here(const Command& command, const Arguments& arguments);
 
   KeySlots slots_of(const Command& command, const Arguments& arguments);
-  // `look`: false while the keys cannot be looked up, which holds what depends on them.
   core::Decision decide(const core::RouteQuery& query, const Command& command, const Arguments& arguments,
-                        Instant now, bool look = true);
+                        Instant now);
   std::vector<String*> keys_of(const Command& command, const Arguments& arguments);
   bool finds_a_key(const Command& command, const Arguments& arguments);
   void note_silent(const Command& command, const Arguments& arguments, core::Slot slot);

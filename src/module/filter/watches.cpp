@@ -19,23 +19,22 @@ void Watches::on_watch(const Call& call, bool is_for_reading, bool module_runs) 
   const int database = table_.policy.has_all_databases ? database_of(api_, call.client.id) : 0;
   for (int i = 1; i < call.arguments.count; ++i) {
     Name name{database, call.arguments[i]};
-    const WatchedKey watched{call.asking, is_for_reading,
-                             module_runs && !call.client.no_touch && exists(name, false)};
+    const WatchedKey watched{call.asking, is_for_reading, module_runs && exists(name, false)};
     watch.keys.emplace(std::move(name), watched);
   }
 }
 
-bool Watches::is_interrupted(const ClientState& client, bool write, Instant now, bool can_look) {
+bool Watches::is_interrupted(const ClientState& client, bool write, Instant now) {
   Watch* watch = find(client);
   if (watch == nullptr || !table_.policy.routes_by_slot) return false;
   if (watch->has_failed) return true;
   for (const auto& [name, watched] : watch->keys) {
     const core::Slot slot = core::key_slot(name.second);
-    if (watched.is_for_reading || core::serves_as_ever(table_, slot, now) ||
-        (!can_look && core::keys_matter(table_, slot)))
-      continue;
+    if (watched.is_for_reading || core::serves_as_ever(table_, slot, now)) continue;
     const Decision decision = router_.decide_watched(client, name.second, write, watched.asking, now);
-    if (decision != Decision::serve && decision != Decision::clusterdown)
+    const bool is_undecided = decision == Decision::hold && api_.key_lookup == KeyLookup::approximate &&
+                              core::keys_matter(table_, slot);
+    if (decision != Decision::serve && decision != Decision::clusterdown && !is_undecided)
       return fail(client, *watch, name.second);
   }
   return false;
@@ -48,9 +47,7 @@ bool Watches::fail(const ClientState& client) {
 
 // The server may have refused the WATCH, and it ignores the signal if a watched key had already expired. So its word is needed.
 bool Watches::fail(const ClientState& client, Watch& watch, std::string_view key) {
-  Strings name(api_);
-  name.add(key);
-  api_.SignalModifiedKey(ctx_, *name.data());
+  signal_modified(api_, ctx_, key);
   watch.has_failed = list_client(api_, ctx_, client.id).watch_has_failed;
   return watch.has_failed;
 }
@@ -70,7 +67,7 @@ bool Watches::exists(const Name& name, bool deletes) {
 // pause.
 bool Watches::is_intact(const ClientState& client, bool write, Instant now) {
   const Watch* watch = find(client);
-  if (watch == nullptr || is_interrupted(client, write, now, true)) return false;
+  if (watch == nullptr || is_interrupted(client, write, now)) return false;
   for (const auto& [name, watched] : watch->keys) {
     if (!exists(name, true) && watched.existed) return false;
   }

@@ -28,9 +28,8 @@ class Watches {
   void forget(ClientState& client) {
     if (std::exchange(client.watching, false)) forget(client.id);
   }
-  // Returns true if a watched key cannot be used here now, in which case the watch has failed for good. Without `can_look`, keys
-  // in slots that move key by key are passed over.
-  bool is_interrupted(const ClientState& client, bool write, Instant now, bool can_look);
+  // Returns true if a watched key cannot be used here now, in which case the watch has failed for good.
+  bool is_interrupted(const ClientState& client, bool write, Instant now);
   // Returns true if the server is certain to reply nil to the client's EXEC from now on.
   bool fail(const ClientState& client);
 

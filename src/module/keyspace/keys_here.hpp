@@ -12,6 +12,8 @@ namespace vswim::module {
 
 // `flags` are those of OpenKey.
 bool has_key(const Api& api, Ctx* ctx, String* name, int flags);
+// Makes the watches on a key fail, and invalidates it for the clients that track it.
+void signal_modified(const Api& api, Ctx* ctx, std::string_view key);
 
 class KeysHereCounter {
  public:

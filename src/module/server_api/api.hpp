@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "module/server_api/command_names.hpp"
@@ -86,8 +87,8 @@ struct KeyInfo {
 
 namespace context_flag {
 constexpr int script = 1 << 0, multi = 1 << 1, primary = 1 << 2, replica = 1 << 3, read_only = 1 << 4,
-              cluster = 1 << 5, append_only = 1 << 6, loading = 1 << 13, deny_blocking = 1 << 21,
-              resp3 = 1 << 22, server_startup = 1 << 24;
+              cluster = 1 << 5, append_only = 1 << 6, loading = 1 << 13, is_child = 1 << 20,
+              deny_blocking = 1 << 21, resp3 = 1 << 22, server_startup = 1 << 24;
 }
 namespace notify {
 constexpr int generic = 1 << 2, string = 1 << 3, list = 1 << 4, set = 1 << 5, hash = 1 << 6, zset = 1 << 7,
@@ -153,6 +154,9 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(int, CreateCommand, (Ctx*, const char*, CommandFunction, const char*, int, int, int))                    \
   X(CommandHandle*, GetCommand, (Ctx*, const char*))                                                         \
   X(int, SetCommandInfo, (CommandHandle*, const CommandInfo*))                                               \
+  X(void*, Alloc, (std::size_t))                                                                             \
+  X(int, PublishMessage, (Ctx*, String*, String*))                                                           \
+  X(int, PublishMessageShard, (Ctx*, String*, String*))                                                      \
   X(void, Free, (void*))                                                                                     \
   X(int, GetContextFlags, (Ctx*))                                                                            \
   X(int, GetServerVersion, ())                                                                               \
@@ -265,6 +269,13 @@ struct UnreplicatedFormat {
   const char* text;
 };
 
+// While no command runs, some releases crash if a key is looked up on behalf of a client with CLIENT NO-TOUCH.
+enum class KeyLookup : std::uint8_t {
+  open,
+  call,         // Valkey 8.1.1 cannot open the key, but it can run a command on it.
+  approximate,  // In the filter, Valkey 8.0 can only tell whether the key is stored. It may have expired.
+};
+
 struct Api {
 #define VSWIM_DECLARE(result, name, parameters) result(*name) parameters = nullptr;
   VSWIM_API_REQUIRED(VSWIM_DECLARE)
@@ -272,8 +283,7 @@ struct Api {
 #undef VSWIM_DECLARE
   CallReply* (*CallUncounted)(Ctx*, const char*, const char*, ...) = nullptr;
   mutable int calls = 0;  // of this module that are under way: the filter is asked about their commands, too
-  // Valkey 8.1.1 crashes if a key is opened for a client with CLIENT NO-TOUCH while no command runs. A call is safe.
-  mutable bool may_open_keys = true;
+  mutable KeyLookup key_lookup = KeyLookup::open;  // Use KeyLookupScope to change it.
   CommandNames names;
   bool gives_own_words = false;  // a command of this module's has the server's own list (requirements.hpp)
 
@@ -319,6 +329,19 @@ struct Api {
     return bytes ? std::string_view{bytes, length} : std::string_view{};
   }
   String* make(std::string_view value) const { return CreateString(nullptr, value.data(), value.size()); }
+};
+
+class KeyLookupScope {
+ public:
+  KeyLookupScope(const Api& api, KeyLookup lookup)
+      : api_(api), before_(std::exchange(api.key_lookup, lookup)) {}
+  ~KeyLookupScope() { api_.key_lookup = before_; }
+  KeyLookupScope(const KeyLookupScope&) = delete;
+  KeyLookupScope& operator=(const KeyLookupScope&) = delete;
+
+ private:
+  const Api& api_;
+  KeyLookup before_;
 };
 
 // Owns the reply of one Call; null when the server refused the call itself.

@@ -19,11 +19,11 @@ __attribute__((constructor)) void remember(int count, char** given) {
 }
 }  // namespace
 
-std::vector<std::string> command_line() { return {words, words + word_count}; }
+static std::vector<std::string> command_line() { return {words, words + word_count}; }
 
 #else
 
-std::vector<std::string> command_line() {
+static std::vector<std::string> command_line() {
   std::ifstream in("/proc/self/cmdline");
   std::vector<std::string> all;
   for (std::string word; std::getline(in, word, '\0');) all.push_back(word);
@@ -31,5 +31,13 @@ std::vector<std::string> command_line() {
 }
 
 #endif
+
+std::vector<Directive> read_configuration(const Api& api, Ctx* ctx, std::string& unread) {
+  ServerInfo* info = api.GetServerInfo(ctx, "server");
+  const char* field = api.ServerInfoGetFieldC(info, "config_file");
+  const std::string file = field != nullptr ? field : "";
+  api.FreeServerInfo(ctx, info);
+  return read_directives(file, command_line(), unread);
+}
 
 }  // namespace vswim::module

@@ -1,11 +1,14 @@
-// The words that the server was started with.
+// The configuration that this server was started with.
 #pragma once
 
 #include <string>
 #include <vector>
 
+#include "module/server_api/api.hpp"
+
 namespace vswim::module {
 
-std::vector<std::string> command_line();
+std::vector<Directive> read_configuration(const Api& api, Ctx* ctx,
+                                          std::string& unread);  // as read_directives() does
 
 }  // namespace vswim::module

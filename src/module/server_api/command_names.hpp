@@ -7,6 +7,8 @@
 #include <string_view>
 #include <vector>
 
+#include "module/server_api/directives.hpp"
+
 namespace vswim::module {
 
 class CommandNames {
@@ -29,15 +31,6 @@ class CommandNames {
   std::vector<Renamed> renamed_;
 };
 
-// ---- where they are given
-using Directive = std::vector<std::string>;  // of a configuration: its name, its arguments
-
-// The words of one line, quoted and escaped as the server has them; none when a quote is left open.
-Directive split_directive(std::string_view line);
-// What the command line adds to the configuration file.
-std::vector<Directive> directives_of(const std::vector<std::string>& command_line);
-// `file` is empty or absolute. Of a file that cannot be read nothing is known: its name goes to `unread`.
-CommandNames read_command_names(const std::string& file, const std::vector<std::string>& command_line,
-                                std::string& unread);
+CommandNames command_names(const std::vector<Directive>& configuration);
 
 }  // namespace vswim::module

@@ -38,6 +38,12 @@ void Loop::arm(Instant at) {
   timerfd_settime(timer_, 0, &when, nullptr);
 }
 
+bool Loop::is_nested(const void* frame) {
+  const auto address = reinterpret_cast<std::uintptr_t>(frame);
+  outermost_frame_ = std::max(outermost_frame_, address);
+  return address < outermost_frame_;
+}
+
 void Loop::consume() {
   std::uint64_t count = 0;
   [[maybe_unused]] const auto got = read(event_, &count, sizeof count);

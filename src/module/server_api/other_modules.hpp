@@ -17,6 +17,7 @@ struct OtherModule {
   // It has a write command, and does not declare support for atomic slot migration. Such a command may change keys that it does
   // not name, and a migration would miss the change.
   bool is_unsafe_to_migrate = false;
+  bool finds_cluster = false;  // The loader has loaded it.
 };
 
 using MayWrite = std::function<bool(std::string_view command)>;

@@ -61,13 +61,13 @@ TEST_CASE("names are read from the file, what it includes, and the command line"
   write("data/b1.conf", "rename-command DEL three\ninclude b1.conf\n");
   std::string unread;
   const std::string file = (folder / "main.conf").string();
-  const auto names =
-      read_command_names(file, {"valkey-server", "main.conf", "--rename-command", "one", "four"}, unread);
+  const auto names = command_names(
+      read_directives(file, {"valkey-server", "main.conf", "--rename-command", "one", "four"}, unread));
   CHECK(unread.empty());
   CHECK(names.of(std::string_view("get")) == "four");
   CHECK(names.of(std::string_view("set")) == "two");
   CHECK(names.of(std::string_view("del")) == "three");
-  read_command_names((folder / "missing.conf").string(), {}, unread);
+  read_directives((folder / "missing.conf").string(), {}, unread);
   CHECK(unread == (folder / "missing.conf").string());
   std::filesystem::remove_all(folder);
 }

@@ -1,0 +1,14 @@
+// Compares the other modules that the servers have loaded.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/status/cluster_status.hpp"
+
+namespace vswim::core::status {
+
+// Each is a sentence without its full stop.
+std::vector<std::string> module_warnings(const Cluster& cluster);
+
+}  // namespace vswim::core::status

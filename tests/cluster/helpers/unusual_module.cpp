@@ -1,0 +1,148 @@
+// A module for tests only, which uses the parts of the module API that act outside of a client's command.
+//
+//   loadmodule unusual_module.so [prefix|guard]
+//                                "prefix": a command filter puts "{b}" before the key of SET and GET
+//                                "guard": AUTH is refused, even with the right password
+//   ODD.THREAD ms word...        after that time, a thread calls the command and replies; "!" before it replicates the call
+//   ODD.CALL word...             calls the command at once
+//   ODD.SETLATE key value        writes only when ODD.RELEASE lets it reply
+//   ODD.YIELD key ms             yields for that time, and then writes "done"
+//   ODD.BECOME user              logs the client in as that ACL user
+//   ODD.FORK                     starts a child that sends a cluster message; ODD.CHILDREN counts those that have ended well
+//   ODD.LOAD file                replaces the data set by that dump
+#include <chrono>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "module_api.hpp"
+
+namespace {
+
+std::vector<BlockedClient*> unreleased;
+long long ended_children = 0;
+
+std::vector<std::string> texts_of(String** words, int count) {
+  std::vector<std::string> texts;
+  texts.reserve(static_cast<std::size_t>(count));
+  for (int i = 0; i < count; ++i) texts.push_back(text_of(words[i]));
+  return texts;
+}
+
+int call_and_reply(Ctx* ctx, const std::vector<std::string>& texts) {
+  const bool replicates = texts.front() == "!";
+  const std::size_t first = replicates ? 1 : 0;
+  std::vector<String*> words;
+  for (std::size_t i = first + 1; i < texts.size(); ++i)
+    words.push_back(ValkeyModule_CreateString(nullptr, texts[i].data(), texts[i].size()));
+  CallReply* reply =
+      ValkeyModule_Call(ctx, texts[first].c_str(), replicates ? "v!E" : "vE", words.data(), words.size());
+  ValkeyModule_ReplyWithCallReply(ctx, reply);
+  ValkeyModule_FreeCallReply(reply);
+  for (String* word : words) ValkeyModule_FreeString(nullptr, word);
+  return 0;
+}
+
+int call_now(Ctx* ctx, String** words, int count) {
+  return call_and_reply(ctx, texts_of(words + 1, count - 1));
+}
+
+int call_in_thread(Ctx* ctx, String** words, int count) {
+  BlockedClient* client = ValkeyModule_BlockClient(ctx, nullptr, nullptr, nullptr, 0);
+  const std::chrono::milliseconds delay(std::stoi(text_of(words[1])));
+  std::thread([client, delay, texts = texts_of(words + 2, count - 2)] {
+    std::this_thread::sleep_for(delay);
+    Ctx* own = ValkeyModule_GetThreadSafeContext(client);
+    ValkeyModule_ThreadSafeContextLock(own);
+    call_and_reply(own, texts);
+    ValkeyModule_ThreadSafeContextUnlock(own);
+    ValkeyModule_FreeThreadSafeContext(own);
+    ValkeyModule_UnblockClient(client, nullptr);
+  }).detach();
+  return 0;
+}
+
+int store(Ctx* ctx, String* name, const std::string& text) {
+  constexpr int for_writing = 2;
+  String* value = ValkeyModule_CreateString(nullptr, text.data(), text.size());
+  Key* key = ValkeyModule_OpenKey(ctx, name, for_writing);
+  ValkeyModule_StringSet(key, value);
+  ValkeyModule_CloseKey(key);
+  ValkeyModule_Replicate(ctx, "SET", "ss", name, value);
+  ValkeyModule_FreeString(nullptr, value);
+  return ValkeyModule_ReplyWithSimpleString(ctx, "OK");
+}
+
+int set_late(Ctx* ctx, String**, int) {
+  const auto reply = [](Ctx* later, String** words, int) {
+    return store(later, words[1], text_of(words[2]));
+  };
+  unreleased.push_back(ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0));
+  return 0;
+}
+
+int release(Ctx* ctx, String**, int) {
+  const auto clients = std::exchange(unreleased, {});
+  for (BlockedClient* client : clients) ValkeyModule_UnblockClient(client, nullptr);
+  return ValkeyModule_ReplyWithLongLong(ctx, static_cast<long long>(clients.size()));
+}
+
+int yield_and_set(Ctx* ctx, String** words, int) {
+  constexpr int serves_clients = 1 << 1;
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(std::stoi(text_of(words[2])));
+  while (std::chrono::steady_clock::now() < end) {
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    ValkeyModule_Yield(ctx, serves_clients, "a module yields");
+  }
+  return store(ctx, words[1], "done");
+}
+
+int become(Ctx* ctx, String** words, int) {
+  const std::string name = text_of(words[1]);
+  return ValkeyModule_ReplyWithLongLong(ctx, ValkeyModule_AuthenticateClientWithACLUser(
+                                                 ctx, name.data(), name.size(), nullptr, nullptr, nullptr));
+}
+
+int start_child(Ctx* ctx, String**, int) {
+  const int child =
+      ValkeyModule_Fork([](int status, int, void*) { ended_children += status == 0 ? 1 : 0; }, nullptr);
+  if (child != 0) return ValkeyModule_ReplyWithLongLong(ctx, child);
+  ValkeyModule_SendClusterMessage(ctx, nullptr, 1, "", 0);
+  return ValkeyModule_ExitFromChild(0);
+}
+
+int count_children(Ctx* ctx, String**, int) { return ValkeyModule_ReplyWithLongLong(ctx, ended_children); }
+
+int load_dump(Ctx* ctx, String** words, int) {
+  void* stream = ValkeyModule_RdbStreamCreateFromFile(text_of(words[1]).c_str());
+  const int status = ValkeyModule_RdbLoad(ctx, stream, 0);
+  ValkeyModule_RdbStreamFree(stream);
+  return ValkeyModule_ReplyWithLongLong(ctx, status);
+}
+
+void add_prefix(FilterCtx* filter) {
+  const std::string name = text_of(ValkeyModule_CommandFilterArgGet(filter, 0));
+  if ((name != "SET" && name != "GET") || ValkeyModule_CommandFilterArgsCount(filter) < 2) return;
+  const std::string key = "{b}" + text_of(ValkeyModule_CommandFilterArgGet(filter, 1));
+  ValkeyModule_CommandFilterArgReplace(filter, 1, ValkeyModule_CreateString(nullptr, key.data(), key.size()));
+}
+
+// It has handled the attempt, and has not logged the client in.
+int refuse_login(Ctx*, String*, String*, String**) { return 0; }
+
+}  // namespace
+
+EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
+  if (!initialize(ctx, "odd")) return 1;
+  const std::string mode = count > 0 ? text_of(words[0]) : "";
+  if (mode == "prefix") ValkeyModule_RegisterCommandFilter(ctx, add_prefix, 0);
+  if (mode == "guard") ValkeyModule_RegisterAuthCallback(ctx, refuse_login);
+  ValkeyModule_CreateCommand(ctx, "odd.setlate", set_late, "write", 1, 1, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.yield", yield_and_set, "write", 1, 1, 1);
+  const std::pair<const char*, CommandFunction> keyless[] = {
+      {"odd.thread", call_in_thread}, {"odd.call", call_now},    {"odd.release", release},
+      {"odd.become", become},         {"odd.fork", start_child}, {"odd.children", count_children},
+      {"odd.load", load_dump}};
+  for (const auto& [name, function] : keyless) ValkeyModule_CreateCommand(ctx, name, function, "", 0, 0, 0);
+  return 0;
+}

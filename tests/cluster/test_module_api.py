@@ -1,0 +1,150 @@
+#!/usr/bin/python3
+"""What another module does outside of a client's command keeps to routing, leases and confirmed writes."""
+import pytest
+
+from clusters import Cluster
+from expect import check, equal, wait_until
+from guest_modules import UNUSUAL, through_loader
+from harness import main
+from resp import RespError, slot_of
+
+pytestmark = pytest.mark.also_on("8")
+
+HERE, ELSEWHERE = "{b}key", "{a}key"  # keys of the first and of the second server
+only_with_module = pytest.mark.module_only("it needs confirmed writes, or the loader")
+
+
+def two_shards(line=UNUSUAL, config=None):
+    """The third server replicates the first."""
+    servers = Cluster(3, config={"loadmodule": line} | (config or {})).start()
+    servers.create_small(servers[:2], [(servers[2], servers[0])])
+    return servers
+
+
+@pytest.mark.smoke
+def test_calls_stay_out_of_the_transaction_of_a_client_that_a_thread_has_answered(runner_config):
+    server = two_shards(config=runner_config)[0]
+    answered, other = server.connect(), server.connect()
+    increment = "return server.call('INCR', KEYS[1])"
+    for command, expected in [
+        (["EVAL", increment, 1, "{b}count"], 1),
+        (["ODD.CALL", "!", "INCR", "{b}count"], 1),
+        (["ODD.CALL", "CLUSTER", "KEYSLOT", HERE], slot_of(HERE)),
+    ] * 5:
+        other.call("DEL", "{b}count")
+        answered.pipeline([["ODD.THREAD", 0, "PING"], ["MULTI"], ["SET", HERE, 1]])
+        equal([other.ask(*command), answered.ask("EXEC")], [expected, ["OK"]], f"{command}, and the other client's EXEC")
+
+
+def test_calls_from_a_thread_are_routed():
+    first, _, replica = cluster = two_shards()
+    equal(first.call("ODD.THREAD", 0, "!", "SET", HERE, 1), "OK", "a key of this server")
+    cluster.wait_replicated()
+    first.call("SET", HERE, 2)
+    for server, key in (first, ELSEWHERE), (replica, HERE):
+        check("non local key" in str(server.ask("ODD.THREAD", 50, "!", "SET", key, 3)), f"{key} at {server}")
+
+
+@only_with_module
+def test_a_thread_cannot_write_while_the_primary_hands_over():
+    """It would acknowledge a write that the successor may lack."""
+    source, target, _ = two_shards(config={"swim.migratable-modules": "odd"})
+    for server in source, target:
+        server.call("DEBUG", "SLOTMIGRATION", "PREVENT-FAILOVER", 1)
+    source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(HERE), slot_of(HERE), "NODE", target.id())
+    wait_until(lambda: "paused_actions:write" in source.call("INFO", "clients") or "failover-granted" in
+               str(source.call("CLUSTER", "GETSLOTMIGRATIONS")), "writes are held")
+    check(str(source.ask("ODD.THREAD", 0, "!", "SET", HERE, 1)).startswith("TRYAGAIN"), "the write is refused")
+
+
+def test_a_call_of_publish_reaches_all_nodes_even_during_a_pause():
+    cluster = two_shards()
+    listeners = [server.connect(timeout_s=30) for server in cluster]
+    for listener in listeners:
+        listener.call("SUBSCRIBE", "news")
+    cluster[0].call("ODD.CALL", "PUBLISH", "news", "not replicated")
+    cluster[0].call("CLIENT", "PAUSE", 60_000, "WRITE")
+    cluster[0].call("ODD.THREAD", 0, "!", "PUBLISH", "news", "paused")
+    cluster[0].call("CLIENT", "UNPAUSE")
+    for listener in listeners:
+        equal([listener.read()[2] for _ in range(2)], ["not replicated", "paused"], "the messages")
+
+
+@only_with_module
+def test_a_write_at_the_end_of_a_blocking_command_is_confirmed_too():
+    primary, _, replica = two_shards(config={"swim.min-sync-replicas": 1})
+    wait_until(lambda: primary.call("SET", HERE, "early"), "a confirmed write")
+    client = primary.connect(timeout_s=60)
+    client.send(["ODD.SETLATE", HERE, "late"])
+    primary.call("SET", "{b}other", "confirmed after the command has begun")
+    replica.stop()
+    wait_until(lambda: primary.call("ODD.RELEASE"), "the command ends")
+    check(str(client.read()).startswith("UNCONFIRMED"), "a write that no replica has is not acknowledged")
+
+
+@pytest.mark.module_only("natively, the failover times out")
+def test_a_command_that_yields_does_not_lose_its_write_to_a_handover():
+    old, _, new = two_shards(config={"busy-reply-threshold": 10})
+    client = old.connect(timeout_s=60)
+    client.send(["ODD.YIELD", HERE, 2000])
+    wait_until(lambda: str(old.ask("PING")).startswith("BUSY"), "it yields")
+    new.ask("CLUSTER", "FAILOVER")
+    equal(client.read(), "OK", "the reply")
+    wait_until(lambda: new.role() == "master" or not new.ask("CLUSTER", "FAILOVER"), "the failover", 60, every_s=1)
+    equal(wait_until(lambda: [new.call("GET", HERE)], "the new primary serves"), ["done"], "the value")
+
+
+@pytest.mark.parametrize("order", ["before", "after"])
+def test_commands_are_routed_as_another_filter_has_rewritten_them(order):
+    cluster = first, second, replica = Cluster(3, config={"loadmodule": f"{UNUSUAL} prefix"} if order == "after" else {})
+    for server in cluster:
+        server.modules = [f"{UNUSUAL} prefix"] if order == "before" else []
+    cluster.start().create_small([first, second], [(replica, first)])
+    check(str(second.ask("SET", ELSEWHERE, 1)).startswith(f"MOVED {slot_of(HERE)} "), "the rewritten key decides")
+    client = first.connect(timeout_s=30)
+    client.call("CLIENT", "CAPA", "confirmed-writes")
+    wait_until(lambda: client.call("SET", "one", 1), "a confirmed write")
+    equal(client.pipeline([["MULTI"], ["SET", "two", 2], ["GET", "one"], ["EXEC"]])[-1], ["OK", "1"], "a transaction")
+    equal(sorted(first.call("KEYS", "*")), ["{b}one", "{b}two"], "each key was rewritten once")
+
+
+def test_a_login_that_a_module_refuses_gives_no_rights():
+    server = Cluster(1, config={"loadmodule": f"{UNUSUAL} guard"}).start()[0]
+    server.call("CONFIG", "SET", "requirepass", "secret")
+    client = server.connect()
+    check(isinstance(client.ask("AUTH", "secret"), RespError), "the login is refused")
+    for command in ("CLUSTER", "ADDSLOTS", 1), ("CLUSTER", "MYID"), ("INFO",), ("GET", HERE):
+        check(str(reply := client.ask(*command)).startswith("NOAUTH"), f"{command}: {reply}")
+
+
+def test_a_client_that_a_module_logs_in_as_another_user_loses_its_rights_at_once():
+    first, second, _ = two_shards()
+    listener = second.connect(timeout_s=30)
+    listener.call("SUBSCRIBE", "news")
+    first.call("ACL", "SETUSER", "reader", "on", "nopass", "~*", "+@read")
+    first.connect().pipeline([["PUBLISH", "news", "first"], ["ODD.BECOME", "reader"], ["PUBLISH", "news", "forbidden"]])
+    first.call("PUBLISH", "news", "last")
+    equal([listener.read()[2] for _ in range(2)], ["first", "last"], "the messages")
+
+
+@only_with_module
+def test_a_child_of_a_module_does_not_disturb_the_node():
+    cluster = two_shards(through_loader(UNUSUAL))
+    for ended in range(1, 4):
+        wait_until(lambda: cluster[0].call("ODD.FORK") > 0, "the child starts")
+        wait_until(lambda: cluster[0].call("ODD.CHILDREN") == ended, "the child ends")
+    cluster.wait_ok()
+
+
+def test_keys_are_counted_after_a_module_has_loaded_a_dump():
+    server = two_shards()[0]
+    server.call("SET", HERE, "saved")
+    wait_until(lambda: server.call("SAVE"), "the dump")
+    server.call("MSET", HERE, "changed", "{b}new", 1)
+    equal(server.call("ODD.LOAD", "dump.rdb"), 0, "RdbLoad")
+    equal(wait_until(lambda: server.call("GET", HERE), "it serves"), "saved", "the value")
+    equal(server.call("CLUSTER", "COUNTKEYSINSLOT", slot_of(HERE)), 1, "the keys of the slot")
+
+
+if __name__ == "__main__":
+    main()
