@@ -185,7 +185,6 @@ void Host::turn(const void* frame) {
   // The same holds for a command of another module that yields.
   const bool is_in_command = loop_.is_nested(frame) && !situation_.loading;
   if (is_in_command || (api_.GetContextFlags(ctx_) & context_flag::script) != 0) return script_is_slow(now);
-  if (!situation_.loading) filter_.no_command_runs();
   loop_.consume();
   work(now);
 }

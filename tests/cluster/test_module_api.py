@@ -82,16 +82,15 @@ def test_a_write_at_the_end_of_a_blocking_command_is_confirmed_too():
     check(str(client.read()).startswith("UNCONFIRMED"), "a write that no replica has is not acknowledged")
 
 
-@pytest.mark.module_only("natively, the failover times out")
-def test_a_command_that_yields_does_not_lose_its_write_to_a_handover():
-    old, _, new = two_shards(config={"busy-reply-threshold": 10})
-    client = old.connect(timeout_s=60)
+@pytest.mark.module_only("natively, the target takes the slot without asking")
+def test_a_slot_stays_while_a_command_that_yields_is_about_to_write_to_it():
+    cluster = source, target, _ = two_shards(config={"busy-reply-threshold": 10})
+    client = source.connect(timeout_s=60)
     client.send(["ODD.YIELD", HERE, 2000])
-    wait_until(lambda: str(old.ask("PING")).startswith("BUSY"), "it yields")
-    new.ask("CLUSTER", "FAILOVER")
+    wait_until(lambda: str(source.ask("PING")).startswith("BUSY"), "it yields")
+    target.connect(timeout_s=60).ask("CLUSTER", "SETSLOT", slot_of(HERE), "NODE", target.id())
     equal(client.read(), "OK", "the reply")
-    wait_until(lambda: new.role() == "master" or not new.ask("CLUSTER", "FAILOVER"), "the failover", 60, every_s=1)
-    equal(wait_until(lambda: [new.call("GET", HERE)], "the new primary serves"), ["done"], "the value")
+    wait_until(lambda: cluster.shard_of(slot_of(HERE))[0].call("GET", HERE) == "done", "the slot's owner has the write")
 
 
 @pytest.mark.parametrize("order", ["before", "after"])

@@ -5,6 +5,7 @@
 #include "base/rng.hpp"
 #include "core/status/advice.hpp"
 #include "core/status/cluster_status.hpp"
+#include "core/status/module_warnings.hpp"
 #include "core/status/verdict.hpp"
 
 using namespace vswim;
@@ -545,4 +546,22 @@ TEST_CASE("a replica whose address another server has by now is not to be starte
   CHECK(advice().starts_with("start 10.0.0.11:6379 again"));
   cluster.shards[1].nodes[1].address = "10.0.0.11:6379";
   CHECK(advice().starts_with("add a replica: "));
+}
+
+TEST_CASE("modules are compared only between servers that tell of theirs and have data", "[core][status]") {
+  auto cluster = healthy();
+  for (auto& shard : cluster.shards) {
+    for (auto& node : shard.nodes) node.facts->modules = {"swim"};
+  }
+  auto& nodes = cluster.shards[0].nodes;
+  nodes[0].facts->modules.emplace_back("json");
+  CHECK(module_warnings(cluster).at(0) ==
+        "the module 'json' is not loaded on 10.0.0.11:6379, 10.0.0.2:6379, 10.0.0.12:6379 and 2 more; load "
+        "it on every server");
+  cluster.shards.resize(1);
+  nodes[1].arbiter = true;
+  CHECK(module_warnings(cluster).empty());
+  nodes[1].arbiter = false;
+  nodes[1].facts->modules.clear();  // as from an older release
+  CHECK(module_warnings(cluster).empty());
 }
