@@ -83,8 +83,8 @@ def test_a_query_finds_every_document_through_a_failover_and_a_reshard():
     wait_until(lambda: cluster.shard_of(2999)[0] is second, "the slots have moved")
     cluster.wait_ok()
     check_all_are_found(cluster, "after MIGRATESLOTS")
-    done = first.cli("--cluster", "reshard", f"{first.host}:{first.port}", "--cluster-from", third.id(), "--cluster-to", first.id(),
-                     "--cluster-slots", 100, "--cluster-yes", limit_s=300)
+    done = first.cli("--cluster", "reshard", f"{first.host}:{first.port}", "--cluster-from", third.id(),
+                     "--cluster-to", first.id(), "--cluster-slots", 100, "--cluster-yes", limit_s=300)
     equal(done.returncode, 0, done.stdout)
     check_all_are_found(cluster, "after a reshard")
 
@@ -210,7 +210,7 @@ def test_loading_and_unloading_at_run_time():
     check(isinstance(server.ask("MODULE", "LOAD", MODULE, "load", SEARCH, "no-failover"), RespError), "SetClusterFlags")
     check(isinstance(server.ask("MODULE", "UNLOAD", "swim"), RespError), "this module stays")
     server.call("MODULE", "LOAD", SEARCH)
-    check(isinstance(server.ask("MODULE", "LOAD", MODULE, "load", SEARCH), RespError), "the loader does not change a loaded module")
+    check(isinstance(server.ask("MODULE", "LOAD", MODULE, "load", SEARCH), RespError), "it is loaded already")
     equal(server.call("FIND.CLUSTER")[1], "standalone - slots", "what it sees without the loader")
 
 

@@ -125,12 +125,13 @@ def test_a_no_touch_client_watches_in_a_slot_that_moves(cluster):
     script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, KEY]
     equal(client.pipeline([["MULTI"], script, ["EXEC"]])[-1], [2], "a confirmed script")
     move_key(NEIGHBOUR, source, target)
-    wait_until(lambda: str(client.ask("WATCH", NEIGHBOUR)).startswith("ASK"), "WATCH is redirected once the replica has lost the key")
+    wait_until(lambda: str(client.ask("WATCH", NEIGHBOUR)).startswith("ASK"), "the replica has deleted the key too")
 
 
 def test_a_script_without_keys_keeps_to_the_slot_of_its_transaction(cluster):
     script = ["EVAL", "#!lua\nreturn redis.call('INCR', '{c}other')", 0]
-    check_error(connect(cluster[0], CONFIRMED).pipeline([["MULTI"], ["INCR", KEY], script, ["EXEC"]])[-1][1], "ERR Script attempted")
+    replies = connect(cluster[0], CONFIRMED, "MULTI", f"INCR {KEY}").pipeline([script, ["EXEC"]])
+    check_error(replies[-1][1], "ERR Script attempted")
 
 
 def test_exec_after_watch_is_not_redirected(cluster):

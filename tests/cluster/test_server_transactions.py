@@ -7,7 +7,6 @@ import pytest
 
 from expect import check_error
 from harness import check, equal, main, wait_until
-from resp import RespError
 from sets import DataSet
 from test_moving_keys import open_slot
 from test_watch import FOREIGN, KEY, NEIGHBOUR, SLOT, connect, fail_over, move_key, three_servers
