@@ -180,6 +180,19 @@ std::optional<NodeSummary> Core::summary_of(const NodeId& node, bool tls,
   return core::summary_of(state_->node, node, tls, client_uses_ipv6);
 }
 
+std::string Core::module_missing_at_replica(const std::vector<std::string>& modules) const {
+  const auto& node = state_->node;
+  for (const auto& replica : replicas_of(node, node.self())) {
+    const auto* info = node.view.info(replica);
+    if (info == nullptr || info->modules.empty() || !node.view.is_alive(replica)) continue;
+    for (const auto& name : modules) {
+      if (std::ranges::count(info->modules, name) == 0)
+        return "the module '" + name + "' is not loaded on the replica " + node.name_of(replica);
+    }
+  }
+  return "";
+}
+
 bool Core::keys_may_go(CommandTicket ticket) const { return state_->parts.leaving_keys.may_go(ticket); }
 
 bool Core::postpones_end() const { return state_->parts.shutdown.is_postponed(); }

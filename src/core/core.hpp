@@ -196,6 +196,8 @@ class Core {
   // Without `client_uses_ipv6`, the address is the one that servers use.
   std::optional<NodeSummary> summary_of(const NodeId& node, bool tls,
                                         std::optional<bool> client_uses_ipv6) const;
+  // If a live replica of this shard lacks one of these modules, a sentence that says so.
+  std::string module_missing_at_replica(const std::vector<std::string>& modules) const;
   // What a node that ends with everything on its disk tells its next life; none: it is no primary, and no replica in sync.
   std::optional<SavedPrimaryship> primaryship() const;
   // The shard and the term of what a full sync brings now, without a history. There is none unless this node follows a primary.

@@ -44,12 +44,13 @@ int order(Ctx* ctx, String** arguments, int count) {
     loaded->client_in_command = client_address(ctx);
     return loaded->api.ReplyWithNull(ctx);
   }
-  carry_out(host().command_context(), ctx, arguments, count);
+  if (!host().internal_client().block(ctx)) carry_out(host().command_context(), ctx, arguments, count);
   return api_ok;
 }
 
 int waiting_answer(Ctx* ctx, String**, int) { return host().answer_waiting(ctx); }
 int waiting_time_out(Ctx* ctx, String**, int) { return host().waiting().time_out(ctx); }
+int internal_reply(Ctx* ctx, String**, int) { return host().internal_client().reply(ctx); }
 void waiting_over(Ctx*, void* waiting) { host().waiting().over(waiting); }
 void waiting_gone(Ctx* ctx, BlockedClient*) { host().waiting().gone(ctx); }
 void call_unblocked(Ctx*, CallReply* reply, void* waiting) { host().blocking().unblocked(reply, waiting); }
@@ -106,6 +107,7 @@ int on_notification(Ctx* ctx, int type, const char*, String* key) {
     if (host().routing().policy.counts_keys_by_slot)
       host().keyspace().added(loaded->api.text(key), loaded->api.GetSelectedDb(ctx));
   } else {
+    if ((type & (notify::expired | notify::evicted)) == 0) ++host().filter().counters.writes;
     host().key_written(ctx, key, (type & notify::evicted) != 0);
   }
   return api_ok;
@@ -216,9 +218,9 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
     loaded->arguments_to_show = without_password(arguments);
   if (!register_configs(api, ctx, loaded->own, error)) return false;
   const Host::Callbacks callbacks{
-      on_turn,           on_signal,      {waiting_answer, waiting_time_out, waiting_over, waiting_gone},
-      call_unblocked,    late_reply,     run_due,
-      on_command_result, on_notification};
+      on_turn,           on_signal,       {waiting_answer, waiting_time_out, waiting_over, waiting_gone},
+      call_unblocked,    late_reply,      run_due,
+      on_command_result, on_notification, internal_reply};
   loaded->host = Host::start(api, api.GetDetachedThreadSafeContext(ctx), loaded->own, callbacks, error);
   if (!loaded->host) return false;
   const bool has_commands = loaded->host->create_commands(ctx, order);
@@ -234,7 +236,7 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
     host().log().notice("this server brings a Core of its own; this build uses the module's");
   }
   guests().api = api;
-  guests().is_hosted = true;
+  guests().host = &api;
   if (loaded->own.slots) guests().cluster = &host().guest_cluster();
   return true;
 }

@@ -15,6 +15,7 @@
 #include "module/clients/confirmations.hpp"
 #include "module/clients/detached_runs.hpp"
 #include "module/clients/held_clients.hpp"
+#include "module/clients/internal_client.hpp"
 #include "module/clients/run_as.hpp"
 #include "module/clients/transactions.hpp"
 #include "module/clients/waiting_clients.hpp"
@@ -58,6 +59,7 @@ class Host {
     TimerFunction run_due;
     EventFunction command_result;
     NotificationFunction notification;
+    CommandFunction internal_reply;
   };
 
   // `ctx` lives as long as the server. On failure null and what to do about it.
@@ -120,6 +122,7 @@ class Host {
   Confirmations& confirmations() { return confirmations_; }
   WaitingClients& waiting() { return waiting_; }
   GuestCluster& guest_cluster() { return guest_cluster_; }
+  InternalClient& internal_client() { return internal_client_; }
   HeldClients& held() { return held_; }
   ClientTable& clients() { return clients_; }
   InfoCommand& info() { return info_; }
@@ -152,6 +155,7 @@ class Host {
   void perform(core::EngineAction& action);
   void work_on_keys(Instant now);
   void move_slots(Instant now);
+  void import_keys(Instant now);
   void recheck_waiting();
   bool spares_waiting(Instant now);
   void apply_settings(Instant now);
@@ -172,6 +176,7 @@ class Host {
   OrderNames names_;
   Access access_;
   WaitingClients waiting_;
+  InternalClient internal_client_{api_, ctx_, names_, callbacks_.internal_reply};
   Keyspace keys_;
   contract::LeaseWord lease_;
   core::Core core_;

@@ -151,8 +151,11 @@ bool Host::read_modules() {
     const Command* command = commands_.find(name);
     return command == nullptr || command->write;
   });
-  for (auto& other : modules)
+  situation_.module_of_write.clear();
+  for (auto& other : modules) {
     other.finds_cluster = guests().find_cluster() && guests().named(other.name) != nullptr;
+    for (const auto& command : other.write_commands) situation_.module_of_write[command] = other.plain_name();
+  }
   const bool has_others = !modules.empty();
   situation_.beside_others |= has_others;
   settings_.set_modules(std::move(modules));

@@ -74,6 +74,15 @@ void Host::work_on_keys(Instant now) {
   if (keys_.index.working()) loop_.wake();
 }
 
+void Host::import_keys(Instant now) {
+  if (situation_.native_replica || situation_.loading) return;
+  const SlotImport::Replicas replicas{engine_.followers.any_on_valkey_8(),
+                                      core_.module_missing_at_replica(settings_.module_names())};
+  for (auto& answer : keys_.imports.step(ctx_, now, keys_.counts(), replicas))
+    imported_.push_back(std::move(answer));
+  wrote_before_sleep_ = true;
+}
+
 // Slots on their way, a bounded step.
 void Host::move_slots(Instant now) {
   if (situation_.native_replica || situation_.loading) {
@@ -83,10 +92,10 @@ void Host::move_slots(Instant now) {
   }
   for (const auto& answer : keys_.exports.step(ctx_))
     core_.on_exported(now, answer.transfer, answer.keys, answer.over, answer.error);
-  if (keys_.imports.working()) {
-    for (auto& answer : keys_.imports.step(ctx_, now, keys_.counts(), engine_.followers.any_on_valkey_8()))
-      imported_.push_back(std::move(answer));
-    wrote_before_sleep_ = true;
+  if (keys_.imports.needs_client()) {
+    internal_client_.run_soon([this] { import_keys(runtime::instant_now()); });
+  } else if (keys_.imports.working()) {
+    import_keys(now);
   }
   pump();
   if (keys_.exports.working() || keys_.imports.working() || !imported_.empty()) loop_.wake();

@@ -3,10 +3,11 @@
 import pytest
 
 from clusters import Cluster
-from expect import check, equal, wait_until
+from expect import check, check_error, equal, wait_until
 from guest_modules import UNUSUAL, through_loader
 from harness import main
 from resp import RespError, slot_of
+from test_moving_keys import open_slot
 
 pytestmark = pytest.mark.also_on("8")
 
@@ -45,6 +46,58 @@ def test_calls_from_a_thread_are_routed():
         check("non local key" in str(server.ask("ODD.THREAD", 50, "!", "SET", key, 3)), f"{key} at {server}")
 
 
+def test_a_refused_call_returns_null():
+    first = two_shards()[0]
+    equal([first.call("ODD.TRY", HERE), first.call("ODD.TRY", ELSEWHERE)], [1, 0], "whether the calls have returned a reply")
+
+
+def test_a_callback_can_ask_for_the_slots_during_replication_and_while_the_role_changes():
+    cluster = old, _, new = two_shards(f"{UNUSUAL} ranges")
+    old.call("SET", HERE, 1)
+    cluster.wait_replicated()
+    equal(new.call("ODD.RANGES"), 2, "what the replica got")
+    new.call("CLUSTER", "FAILOVER")
+    wait_until(lambda: new.role() == "master" and old.role() == "slave", "the failover")
+    for server in old, new:
+        check(server.call("ODD.RANGES") > 0, f"{server} got an array")
+
+
+@only_with_module
+def test_the_loader_tells_a_module_of_the_cluster_and_of_a_confirmed_transaction():
+    first = two_shards(through_loader(UNUSUAL), {"swim.min-sync-replicas": 1})[0]
+    check_error(first.ask("ODD.ALONE"), "ERR unknown command")
+    in_multi = 2
+    equal(wait_until(lambda: first.call("ODD.FLAGS", HERE), "a confirmed write") & in_multi, 0, "outside of a transaction")
+    equal(first.connect().pipeline([["MULTI"], ["ODD.FLAGS", HERE], ["EXEC"]])[-1][0] & in_multi, in_multi, "inside of one")
+    for before in [], [["ODD.THREAD", 0, "PING"]]:
+        equal(*first.connect().pipeline([*before, ["ODD.WHO", HERE], ["CLIENT", "ID"]])[-2:], "the id of its client")
+
+
+@pytest.mark.module_only("natively, only a client that waits for keys is redirected")
+@pytest.mark.parametrize("confirmations", [0, 1])
+def test_a_client_that_waits_in_an_undeclared_way_is_disconnected_when_its_slot_leaves(confirmations):
+    source, target, _ = two_shards(config={"swim.migratable-modules": "odd", "swim.min-sync-replicas": confirmations})
+    client = source.connect(timeout_s=60)
+    wait_until(lambda: client.call("DEL", HERE) == 0, "it serves")
+    client.send(["ODD.SETLATE", HERE, "late"])
+    wait_until(lambda: source.fields("INFO", "clients")["blocked_clients"] == "1", "it waits")
+    source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(HERE), slot_of(HERE), "NODE", target.id())
+    with pytest.raises(ConnectionError):
+        client.read()
+
+
+@only_with_module
+@pytest.mark.versions("9.1", reason="older servers do not let a module delay a reply")
+def test_confirmed_commands_that_delete_a_key_survive_a_delayed_reply():
+    source, target, _ = two_shards(f"{UNUSUAL} delay", {"swim.min-sync-replicas": 1, "swim.sync-shortage-refuses": "no"})
+    wait_until(lambda: source.call("RPUSH", HERE, "only"), "a confirmed write")
+    pops = [["MULTI"], ["BLPOP", HERE, 0], ["BLPOP", HERE, 0], ["EXEC"]]
+    equal(source.connect(timeout_s=30).pipeline(pops)[-1], [[HERE, "only"], None], "BLPOP in a transaction")
+    source.call("SET", HERE, 1)
+    open_slot(slot_of(HERE), source, target)
+    equal(source.call("MIGRATE", target.host, target.port, HERE, 0, 5000), "OK", "MIGRATE")
+
+
 @only_with_module
 def test_a_thread_cannot_write_while_the_primary_hands_over():
     """It would acknowledge a write that the successor may lack."""
@@ -52,9 +105,8 @@ def test_a_thread_cannot_write_while_the_primary_hands_over():
     for server in source, target:
         server.call("DEBUG", "SLOTMIGRATION", "PREVENT-FAILOVER", 1)
     source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(HERE), slot_of(HERE), "NODE", target.id())
-    wait_until(lambda: "paused_actions:write" in source.call("INFO", "clients") or "failover-granted" in
-               str(source.call("CLUSTER", "GETSLOTMIGRATIONS")), "writes are held")
-    check(str(source.ask("ODD.THREAD", 0, "!", "SET", HERE, 1)).startswith("TRYAGAIN"), "the write is refused")
+    wait_until(lambda: "failover-granted" in str(source.call("CLUSTER", "GETSLOTMIGRATIONS")), "writes are held")
+    check("TRYAGAIN" in str(source.ask("ODD.THREAD", 0, "!", "SET", HERE, 1)), "the write is refused")
 
 
 def test_a_call_of_publish_reaches_all_nodes_even_during_a_pause():

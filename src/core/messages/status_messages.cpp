@@ -65,7 +65,6 @@ std::optional<SlotSet> parse_some_slots(std::string_view text) {
 namespace fact_record {
 using namespace record;
 constexpr auto word = plain_text(32);
-constexpr auto names = list_of(any_text());
 constexpr auto nodes = list_of(id<NodeId>);
 constexpr auto voters = list_of(Format{&voter_text, &parse_voter});
 constexpr Format some_slots{[](const SlotSet& slots) { return slots_text(slots, slot_ranges_max); },
@@ -96,8 +95,6 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"confirming", &Facts::confirming_replicas, number()},
                             Field{"fitness", &Facts::fitness, number()},
                             Field{"version", &Facts::version, version(), Rule::lenient},
-                            Field{"modules", &Facts::modules, names},
-                            Field{"modules-in-cluster", &Facts::modules_in_cluster, names},
                             Field{"awaits", &Facts::awaits, nodes},
                             Field{"seen", &Facts::seen, list_of(Format{&seen_text, &parse_seen})}};
 }  // namespace fact_record

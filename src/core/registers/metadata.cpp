@@ -62,6 +62,8 @@ constexpr std::tuple fields{Field{"port", &NodeInfo::port, port, Rule::always},
                             Field{"seed", &NodeInfo::is_no_seed, flag("no")},
                             Field{"resumed", &NodeInfo::resumed, flag("yes")},
                             Field{"loads", &NodeInfo::loads_files, flag("files")},
+                            Field{"modules", &NodeInfo::modules, list_of(any_text())},
+                            Field{"modules-in-cluster", &NodeInfo::modules_in_cluster, list_of(any_text())},
                             Field{"health", &NodeInfo::health, health, Rule::always}};
 }  // namespace info_record
 

@@ -56,6 +56,7 @@ struct NodeInfo {
   bool resumed = false;  // It has swim.follow, and became the primary with just the files that it had loaded.
   std::uint16_t sentinel_port = 0;
   std::uint64_t loaded_reign = 0;  // while it has only what it loaded (EngineReport)
+  std::vector<std::string> modules{}, modules_in_cluster{};  // as in Settings; older releases tell of none
   // Among equal copies, a server that lacks room is the last to take over.
   std::uint32_t rank() const { return lacks_room ? UINT32_MAX : priority; }
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;

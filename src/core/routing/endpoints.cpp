@@ -27,6 +27,8 @@ NodeInfo own_info(const Settings& settings, bool loading) {
   info.takes_strings = settings.takes_strings;
   info.takes_wishes = settings.takes_wishes;
   info.arbiter = settings.arbiter;
+  info.modules = settings.modules;
+  info.modules_in_cluster = settings.modules_in_cluster;
   const bool announces = settings.sentinel_port != 0 && settings.announce_sentinel_port != 0;
   info.sentinel_port = announces ? settings.announce_sentinel_port : settings.sentinel_port;
   info.health = loading ? "loading" : "online";

@@ -21,8 +21,9 @@ struct Node {
   contract::Health health = contract::Health::ok;
   std::uint16_t bus_port = 0;
   bool no_failover = false, arbiter = false;
-  bool deaf = false;           // no datagrams come to it
-  std::optional<Facts> facts;  // absent: it did not answer
+  bool deaf = false;                                     // no datagrams come to it
+  std::optional<Facts> facts;                            // absent: it did not answer
+  std::vector<std::string> modules, modules_in_cluster;  // as in Settings
   bool failed() const { return health == contract::Health::fail; }
 };
 

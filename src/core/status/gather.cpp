@@ -78,6 +78,10 @@ Node node_of(const Components& c, const contract::Member& member, const ToldHeal
   node.health = health.of(member);
   node.name = info == nullptr ? "" : info->human_name;
   node.no_failover = info != nullptr && info->no_failover;
+  if (info != nullptr) {
+    node.modules = info->modules;
+    node.modules_in_cluster = info->modules_in_cluster;
+  }
   node.deaf = self ? c.local.is_deaf() : info != nullptr && info->deaf;
   node.bus_port = endpoint.bus_port;
   if (self) {
@@ -172,8 +176,6 @@ Facts own_facts(const Components& c) {
     if (const auto offset = c.local.view.offset(id); offset && offset->may_stand) facts.heirs.push_back(id);
   }
   facts.keys = report.keys;
-  facts.modules = c.local.settings.modules;
-  facts.modules_in_cluster = c.local.settings.modules_in_cluster;
   facts.follows = c.cutover.following.is_follower();
   if (const auto lag = c.cutover.following.lag(c.local.clock.now))
     facts.follow_lag_ms = static_cast<std::uint64_t>(lag->ms()) + 1;

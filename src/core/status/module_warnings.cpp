@@ -20,24 +20,24 @@ std::string some_of(std::span<const std::string> addresses) {
 }  // namespace
 
 std::vector<std::string> module_warnings(const Cluster& cluster) {
-  std::vector<std::pair<std::string, const Facts*>> servers;
+  std::vector<const Node*> servers;
   std::set<std::string> names;
   for (const auto& shard : cluster.shards) {
     for (const auto& node : shard.nodes) {
-      if (node.arbiter || !node.facts || node.facts->modules.empty()) continue;
-      servers.emplace_back(node.address, &*node.facts);
-      names.insert(node.facts->modules.begin(), node.facts->modules.end());
+      if (node.arbiter || !node.facts || node.modules.empty()) continue;
+      servers.push_back(&node);
+      names.insert(node.modules.begin(), node.modules.end());
     }
   }
   std::vector<std::string> warnings;
   for (const auto& name : names) {
     std::vector<std::string> lacking, isolated;
     bool needs_cluster = name == "search";
-    for (const auto& [address, facts] : servers) {
-      if (std::ranges::count(facts->modules, name) == 0) {
-        lacking.push_back(address);
-      } else if (std::ranges::count(facts->modules_in_cluster, name) == 0) {
-        isolated.push_back(address);
+    for (const Node* server : servers) {
+      if (std::ranges::count(server->modules, name) == 0) {
+        lacking.push_back(server->address);
+      } else if (std::ranges::count(server->modules_in_cluster, name) == 0) {
+        isolated.push_back(server->address);
       } else {
         needs_cluster = true;
       }

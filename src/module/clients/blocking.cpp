@@ -40,7 +40,9 @@ bool BlockingCommands::answer(Ctx* ctx, const std::shared_ptr<Waiting>& shared) 
   if (!waiting.answer && !waiting.promise) {
     auto& words = waiting.words.list;
     Verdict verdict = run_as_.admit(ctx, words.data(), static_cast<int>(words.size()), waiting.asking);
-    if (verdict.decision == core::Decision::hold || run_as_.writes_are_paused()) return false;
+    const bool only_reads = waiting.command != nullptr && !waiting.command->write;
+    if (verdict.decision == core::Decision::hold || (!only_reads && run_as_.writes_are_paused()))
+      return false;
     if (verdict.decision == core::Decision::serve) {
       begin(ctx, shared);
     } else {
@@ -147,8 +149,13 @@ void BlockingCommands::end_waits_in_server(Ctx* ctx) {
     answers[client.id] = std::move(verdict.text);
   });
   for (const ListedClient& client : list_clients(api_, ctx, ended)) {
-    if (!client.blocked) continue;
-    if (send_error(client, answers[client.id])) {
+    const ClientState* state = clients_.find(client.id);
+    if (!client.blocked || state == nullptr) continue;
+    if (state->may_have_run) {  // After a redirect, its library would run the command again.
+      const bool is_held =
+          state->order != Order::none || (state->waits_for_us && !waiting_clients_.has_run(client.id));
+      if (!is_held) api_.DeauthenticateAndCloseClient(ctx, client.id);
+    } else if (send_error(client, answers[client.id])) {
       api_.DeauthenticateAndCloseClient(ctx, client.id);
     } else {
       const Reply reply(

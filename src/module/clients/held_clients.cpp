@@ -93,9 +93,9 @@ bool HeldClients::begin(Ctx* ctx, const std::shared_ptr<Held>& shared) {
   auto& words = held.words.list;
   if (waits(held)) return false;
   const bool needs_confirmation = confirms(held);
-  if (needs_confirmation && lacks_replicas(held)) {
-    words.empty() ? transactions_.refuse(ctx, held.client, Confirmations::refused_text)
-                  : void(api_.ReplyWithError(ctx, Confirmations::refused_text));
+  if (const std::string refusal = needs_confirmation ? why_unconfirmable(held) : ""; !refusal.empty()) {
+    words.empty() ? transactions_.refuse(ctx, held.client, refusal)
+                  : void(api_.ReplyWithError(ctx, refusal.c_str()));
     return true;
   }
   const bool is_detached = runs_detached(held);
@@ -163,6 +163,25 @@ bool HeldClients::reads_what_lasts(Held& held) const {
   const Command* command = run_as_.find(words.data(), count);
   return only_reads(command) &&
          lasts(filter_.router.slots_of(*command, {api_, nullptr, count, words.data()}).slot);
+}
+
+// A replica skips the commands of a module that it lacks, and acknowledges them all the same.
+std::string HeldClients::why_unconfirmable(const Held& held) {
+  if (lacks_replicas(held)) return Confirmations::refused_text;
+  std::vector<std::string> modules;
+  const auto note_module = [&](const Command* command) {
+    if (command == nullptr || !command->of_module) return;
+    const auto found = filter_.situation.module_of_write.find(command->name);
+    if (found != filter_.situation.module_of_write.end()) modules.push_back(found->second);
+  };
+  const auto& words = held.words.list;
+  if (words.empty()) {
+    for (const auto& entry : filter_.queues.of(held.client).commands) note_module(entry.command);
+  } else {
+    note_module(run_as_.find(words.data(), static_cast<int>(words.size())));
+  }
+  const std::string missing = modules.empty() ? "" : core_.module_missing_at_replica(modules);
+  return missing.empty() ? "" : "NOREPLICAS " + missing;
 }
 
 bool HeldClients::lacks_replicas(const Held& held) {

@@ -42,10 +42,15 @@ const Command* RunAs::find(String* const* arguments, int count) const {
 }
 
 CallReply* RunAs::call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go) {
+  ClientInfo client;
+  const std::uint64_t id = filter_.situation.beside_others && outer_ == nullptr ? client_of(ctx) : 0;
+  const bool names_client = id != 0 && api_.GetClientInfoById(&client, id) == api_ok;
+  if (names_client) api_.served_client = &client;
   Ctx* before = std::exchange(outer_, outer_ ? outer_ : ctx);
   CallReply* reply =
       filter_.call_for_client(ctx, format, {arguments, static_cast<std::size_t>(count)}, let_go);
   outer_ = before;
+  if (names_client) api_.served_client = nullptr;
   return reply;
 }
 
@@ -60,6 +65,19 @@ Answer RunAs::answer_of(Ctx* ctx, CallReply* reply) {
   if (bytes > 0) return answer;
   Answer next(api_, api_.Call(ctx, "PING", ""));
   return next.error().empty() ? Answer(api_, nullptr) : std::move(next);
+}
+
+// Another module may delay the reply to a write, and the server crashes unless the call allows that. If nothing was written, the
+// command itself has begun to wait, so it is called again in a way that forbids that.
+Answer RunAs::call_without_waiting(Ctx* ctx, const std::string& format, String** arguments, int count) {
+  const std::uint64_t writes = filter_.counters.writes;
+  CallReply* reply = call(ctx, (format + "K").c_str(), arguments, count);
+  if (api_.CallReplyType(reply) == reply_type::promise && filter_.counters.writes == writes) {
+    api_.CallReplyPromiseAbort(reply, nullptr);
+    api_.FreeCallReply(reply);
+    reply = call(ctx, format.c_str(), arguments, count);
+  }
+  return answer_of(ctx, reply);
 }
 
 Answer RunAs::late_answer(Ctx* ctx, CallReply* promise) const {
@@ -142,6 +160,9 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, const PartOfTrans
     return answer;
   }
   if (!part.is_admitted) format.add(is_scriptable(command) ? "MS" : "M");
+  if (command && command->blocking && command->has_keys() && !command->of_module &&
+      filter_.situation.beside_others)
+    return call_without_waiting(ctx, format.c_str(), arguments, count);
   if (!command || !command->blocking)
     format.add("K");  // else the server ends when a module has its client wait
   if (!command || command->special != Special::publish || count != 3)
@@ -155,7 +176,13 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, const PartOfTrans
 Answer RunAs::run_in_server(Ctx* ctx, String** arguments, int count) {
   Verdict verdict = admit(ctx, arguments, count, false);
   if (verdict.decision != core::Decision::serve) return {api_, std::move(verdict.text)};
-  return answer_of(ctx, call(ctx, Format().add("v!ECMK").add(protocol()).c_str(), arguments, count));
+  CallReply* reply = call(ctx, Format().add("v!ECMK").add(protocol()).c_str(), arguments, count);
+  if (api_.CallReplyType(reply) != reply_type::promise) return answer_of(ctx, reply);
+  // Another module delays the reply because a key was deleted. The result is needed now, and the keys show it.
+  api_.FreeCallReply(reply);
+  if (filter_.router.finds_a_key(*find(arguments, count), {api_, nullptr, count, arguments}))
+    return {api_, "ERR Target instance replied with error: it did not take all keys"};
+  return {api_, api_.Call(ctx, "CLIENT", "cc", "SETNAME", "")};  // That replies OK.
 }
 
 Answer RunAs::execute_or_wait(Ctx* ctx, String** arguments, int count) {

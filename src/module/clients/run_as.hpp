@@ -42,8 +42,9 @@ class RunAs {
   void act_for(std::uint64_t client, bool resp3) {
     acting_ = client;
     acting_resp3_ = resp3;
+    filter_.router.runs_without_client = client != 0;
   }
-  void act_for_nobody() { acting_ = 0; }
+  void act_for_nobody() { act_for(0, false); }
 
   // Who is told of every PUBLISH and SPUBLISH that was executed here.
   using Published = std::function<void(String** words, bool shard)>;
@@ -72,7 +73,7 @@ class RunAs {
   // another module may have their client wait.
   Answer execute(Ctx* ctx, String** arguments, int count, const PartOfTransaction& part = {});
 
-  // The same for a command that this module has answered with a call of it; the slot and the lease are asked first.
+  // The same for MIGRATE, which this module has answered with a call of it; the slot and the lease are asked first.
   Answer run_in_server(Ctx* ctx, String** arguments, int count);
 
   // The same for a blocking command outside of everything: may answer with a promise. The user's rules are
@@ -90,6 +91,7 @@ class RunAs {
 
  private:
   CallReply* call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go = false);
+  Answer call_without_waiting(Ctx* ctx, const std::string& format, String** arguments, int count);
   Answer answer_of(Ctx* ctx, CallReply* reply);
   Answer late_answer(Ctx* ctx, CallReply* promise) const;
   // The server checks role, disk and replicas only in its script mode, which refuses what scripts may not run.

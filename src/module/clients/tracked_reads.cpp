@@ -24,7 +24,7 @@ void TrackedReads::after_reply(Ctx* ctx, std::uint64_t client) {
   if (found == keys_.end()) return;
   const Api& api = filter_.api;
   for (const std::string& key : found->second) {
-    const Reply tracks(api, api.Call(ctx, "EXISTS", "b", key.data(), key.size()));
+    const Reply tracks(api, api.Call(ctx, "EXISTS", "Kb", key.data(), key.size()));
     if (has_changed_[key][client]) due_.emplace_back(api.GetSelectedDb(ctx), key);
   }
 }

@@ -35,6 +35,11 @@ void WaitingClients::wake(std::uint64_t client) {
   stir_();
 }
 
+bool WaitingClients::has_run(std::uint64_t client) const {
+  const auto found = waiting_.find(client);
+  return found != waiting_.end() && found->second->wait.has_run && found->second->wait.has_run();
+}
+
 void WaitingClients::asked(Waiting& waiting) {
   if (std::exchange(waiting.woken, false)) --due_;
 }

@@ -38,6 +38,7 @@ class WaitingClients {
   bool wait(Ctx* ctx, Wait wait);
   // Asks for its answer, before the loop sleeps next.
   void wake(std::uint64_t client);
+  bool has_run(std::uint64_t client) const;  // as its Wait says
   // Somebody was woken and has not been asked yet: what cuts clients off has to wait for that.
   bool answers_due() const { return due_ > 0; }
 

@@ -171,17 +171,9 @@ core::Settings Settings::for_core() const {
   settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
   settings.is_no_seed = settings.seeds != 0 && (!seed_lookup_ || seed_lookup_->omits_this_server);
   settings.warnings = warnings_;
-  settings.modules = {module_name};
+  settings.modules = module_names();
   for (const auto& other : modules_) {
-    std::string name = other.name;
-    std::ranges::replace_if(
-        name,
-        [](char c) {
-          return !plain_name({&c, 1}, 1);
-        },
-        '_');
-    if (other.finds_cluster) settings.modules_in_cluster.push_back(name);
-    settings.modules.push_back(std::move(name));
+    if (other.finds_cluster) settings.modules_in_cluster.push_back(other.plain_name());
   }
   settings.migration_obstacle = migration_obstacle();
   if (own.rebalance && own.slots && !settings.migration_obstacle.empty())
@@ -250,6 +242,12 @@ void Settings::keep_state_in_reach(const std::string& former_directory) const {
   const std::string directory(server_.text("dir"));
   if (const auto error = runtime::StateFile::link(former_directory, directory, state_file()); !error.empty())
     log_.warning("dir is " + directory + " now, where the next start looks for this node's state: " + error);
+}
+
+std::vector<std::string> Settings::module_names() const {
+  std::vector<std::string> names{module_name};
+  for (const auto& other : modules_) names.push_back(other.plain_name());
+  return names;
 }
 
 std::string Settings::migration_obstacle() const {

@@ -44,6 +44,7 @@ class Settings {
     return std::exchange(seed_lookup_, lookup) != lookup;
   }
   void set_modules(std::vector<OtherModule> modules) { modules_ = std::move(modules); }
+  std::vector<std::string> module_names() const;  // including this module's
   // Returns whether that changes what for_core() or for_node() gives. Other modules may change users unseen, so this asks the server.
   bool read_users();
   // The servers of a shard are configured alike, so a login that this one would refuse does not work at the others either.

@@ -64,11 +64,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   const std::uint64_t id = api.CommandFilterGetClientId(filter);
   ClientState* client = clients_.find(id);
   const Command* command = commands_.find(arguments[0]);
-  if (situation.beside_others) {
-    client = clients_.verified(client, client_address(filter));
-    if (client && command && command->of_module)
-      client->rights_of = 0;  // It may log the client in as another user.
-  }
+  if (situation.beside_others) client = clients_.verified(client, client_address(filter));
   if (!command && OrderNames::is_internal(arguments[0])) return on_own_name(arguments, client);
   if (!client) return on_nobodys_command(id, command, arguments);
   const KeyLookupScope lookup(api, client->no_touch ? lookup_without_touching(api) : KeyLookup::open);
@@ -82,7 +78,8 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   const Order left_over = std::exchange(client->order, Order::none);  // the server refused to carry it out
   if (left_over != Order::none) drop_order_word(*client);
   client->waiting_slot = ClientState::no_slot;
-  client->brings_keys = false;
+  client->brings_keys = client->may_have_run = false;
+  if (call.command.of_module) on_command_of_module(call);
   client->reply = ClientState::Reply::is_free;
   inner.outermost(id, call.asking, client->readonly);
   if (std::exchange(client->own_exec, false)) end_own_transaction(*client);  // whatever EXEC was answered
@@ -99,6 +96,16 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   const Call whole{arguments, *part, *client,
                    call.asking || (client->in_transaction && client->transaction_asking)};
   part->has_keys() ? on_keys(whole) : on_keyless(whole);
+}
+
+// It may log the client in as another user, and it may block without being declared so.
+void Filter::on_command_of_module(const Call& call) {
+  ClientState& client = call.client;
+  client.rights_of = 0;
+  if (call.command.blocking) return;
+  client.waiting_slot = router.slots_of(call.command, call.arguments).slot;
+  client.waiting_writes = call.command.write;
+  client.may_have_run = somebody_may_wait = true;
 }
 
 // SWIM.STATUS is CLUSTER STATUS, and SWIM.CLUSTER is CLUSTER where clients are to see none. A script's command has room
@@ -136,13 +143,14 @@ void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const 
   if (!command) return;
   if (command->special == Special::functions) router.functions_changed();
   if (command->special == Special::acl) access.users_changed();
-  if (id == aof_client_id || situation.loading) return;
+  if (id == aof_client_id) return;
+  if (situation.loading) return on_trusted_call(arguments);
   if (situation.native_replica && !inner.user_script_runs()) {
     if (is_stream(id)) {
       if (command->container) translate_slot_flush(id, arguments);
       return inner.outermost(id, false, false);
     }
-    if (is_stream(inner.client())) return;
+    if (is_stream(inner.client())) return on_trusted_call(arguments);
   }
   inner.on_command(*command, arguments);
 }
@@ -187,10 +195,21 @@ CallReply* Filter::call_for_client(Ctx* context, const char* format, std::span<S
 void Filter::on_command_during_call(FilterCtx* filter) {
   const bool is_expected = call_expected_ && (!situation.beside_others ||
                                               api.text(api.CommandFilterArgGet(filter, 0)) == disguise);
-  if (!is_expected) return calls_ > 0 ? look_at(filter, false) : void();
+  if (!is_expected)
+    return calls_ > 0 ? look_at(filter, false)
+                      : on_trusted_call({api, filter, api.CommandFilterArgsCount(filter)});
   call_expected_ = false;
   if (situation.beside_others) api.CommandFilterArgDelete(filter, 0);
   for (String*& word : std::exchange(let_go_, {})) api.FreeString(nullptr, std::exchange(word, nullptr));
+}
+
+// A call is not judged if it is this module's own, or comes during replication or a load. If it is CLUSTER, it is from a callback of
+// another module, and the server could not answer it.
+void Filter::on_trusted_call(const Arguments& arguments) {
+  const Command* command =
+      situation.beside_others && table.policy.presents_cluster ? commands_.find(arguments[0]) : nullptr;
+  if (command != nullptr && command->special == Special::cluster)
+    replacement.inner_order(arguments, Checks::any_state);
 }
 
 void Filter::no_command_runs() {

@@ -46,6 +46,7 @@ class Filter {
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
+    std::uint64_t writes = 0;   // that raised a notification; beside other modules, the module listens to all
     std::uint64_t evicted = 0;  // clients, for what they had queued in MULTI
   };
 
@@ -155,6 +156,8 @@ class Filter {
   // While this module's Call runs, its commands come from here: the call itself passes, a script's inner
   // commands and other clients' (the server serves some while a script is slow) are judged as ever.
   void on_command_during_call(FilterCtx* filter);
+  void on_command_of_module(const Call& call);
+  void on_trusted_call(const Arguments& arguments);
   void on_own_name(const Arguments& arguments, ClientState* client);
   // ---- filter_in_set.cpp ----
   void in_set(const Call& call);

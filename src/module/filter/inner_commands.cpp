@@ -36,6 +36,14 @@ bool InnerCommands::user_may(const Arguments& arguments) {
   return access_.user_may(of_script_.client, words_.data(), arguments.count);
 }
 
+bool InnerCommands::is_of_script() const { return (api_.GetContextFlags(ctx_) & context_flag::script) != 0; }
+
+// A native cluster makes a module's call return null, and many modules check for nothing else. So does an unknown command.
+void InnerCommands::refuse(const Arguments& arguments, const std::string& text) {
+  if (!is_of_script()) return arguments.replace_with(text);
+  if (user_may(arguments)) replacement_.say(arguments, text);
+}
+
 std::string InnerCommands::error_text(const Command& command, core::Slot slot) const {
   const bool shortened = api_.GetServerVersion() >= looks_for_keys_first || !user_script_runs();
   if (table_.owner[slot] == core::RoutingTable::unowned && !shortened)
@@ -58,7 +66,7 @@ void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
            : outer().let_through == Instant{} &&
                  (table_.writes_held || !core::leads_set(table_, runtime::instant_now()))))
     error = router_.refusal_in_set(true).text;
-  if (!error.empty() && user_may(arguments)) replacement_.say(arguments, error);
+  if (!error.empty()) refuse(arguments, error);
 }
 
 // The server lets another module call what its user may not. The lease is judged as of the outermost command's
@@ -78,8 +86,8 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   };
   // Up to 9.0 the server looks for the keys last.
   const auto error = [&](const std::string& text) {
-    if (!keys_first) return fail(text);
-    if (user_may(arguments)) replacement_.say(arguments, text);
+    if (!keys_first && is_of_script()) return fail(text);
+    refuse(arguments, text);
   };
   const auto order = [&] {
     if (user_may(arguments)) replacement_.inner_order(arguments, router_.checks_of(command, arguments));

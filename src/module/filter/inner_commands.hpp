@@ -61,6 +61,8 @@ class InnerCommands {
   };
   const Outermost& outer() const { return user_script_runs() ? of_script_ : current_; }
   void in_set(const Command& command, const Arguments& arguments);
+  bool is_of_script() const;
+  void refuse(const Arguments& arguments, const std::string& text);
   bool user_may(const Arguments& arguments);
   std::string error_text(const Command& command, core::Slot slot) const;
 

@@ -5,6 +5,7 @@
 
 #include "core/routing/open_slots.hpp"
 #include "module/filter/cluster_forms.hpp"
+#include "module/keyspace/module_values.hpp"
 #include "module/server_api/databases.hpp"
 #include "runtime/node.hpp"
 
@@ -354,6 +355,12 @@ std::string Router::refusal_of(const Command& command, const Arguments& argument
   } else if (command.special == Special::flush && situation_.native_replica && table_.awaits_cutover) {
     // With replica-read-only no the server would allow it, and a takeover would then lose all keys.
     text = "READONLY You can't write against a read only replica.";
+  } else if (command.special == Special::import_keys && runs_without_client) {
+    // The server would exit if the value failed to load.
+    if (arguments.count > 3 && !module_type_in(arguments[3]).empty())
+      text =
+          "ERR RESTORE of a module's value cannot be combined with a script that waits for replicas or for a "
+          "failover";
   } else if (const auto refused = specials_.find(command.special, !table_.policy.routes_by_slot).refused) {
     text = refused(api_.GetServerVersion(), arguments.words());
   }

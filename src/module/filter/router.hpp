@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,7 @@ struct Situation {              // kept up to date by the host
       false;  // The server runs MULTI, and the module can end it (server_transaction.hpp).
   // A script may keep the main thread silent for this long, which would pass for a hang. Zero if it would not.
   Duration script_silence{};
+  std::map<std::string, std::string> module_of_write;  // by the name of another module's write command
   std::string debug, modules;  // enable-debug-command, enable-module-command: yes, local or no
 };
 
@@ -102,6 +104,8 @@ class Router {
   unsigned checks_of(const Command& command, const Arguments& arguments);
   ScriptTraits traits_of(const Command& command, const Arguments& arguments);
   void functions_changed() { scripts_.functions_changed(); }
+
+  bool runs_without_client = false;  // A command runs from a timer (detached_runs.hpp).
 
   const Counters& counters() const { return counters_; }
 

@@ -6,7 +6,7 @@ bool has_key(const Api& api, Ctx* ctx, String* name, int flags) {
   if (api.key_lookup != KeyLookup::open) {
     const bool is_exact = api.key_lookup == KeyLookup::call;
     const KeyLookupScope inside_call(api, KeyLookup::open);
-    const Reply reply(api, is_exact ? api.Call(ctx, "EXISTS", "s", name)
+    const Reply reply(api, is_exact ? api.Call(ctx, "EXISTS", "Ks", name)
                                     : api.Call(ctx, "MEMORY", "cscc", "USAGE", name, "SAMPLES", "1"));
     return reply.failed() ? !is_exact : api.CallReplyInteger(reply.get()) > 0;
   }

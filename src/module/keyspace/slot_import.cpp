@@ -4,25 +4,12 @@
 #include <span>
 
 #include "module/keyspace/large_value.hpp"
+#include "module/keyspace/module_values.hpp"
 #include "module/keyspace/plain_strings.hpp"
 #include "module/keyspace/slot_dropper.hpp"
 
 namespace vswim::module {
 namespace {
-
-// The name of the module data type in a DUMP payload, or nothing for a built-in type. Such a payload begins with two fixed
-// bytes and a big-endian 64-bit number: nine characters of six bits each, then ten bits of version.
-std::string module_type_in(std::string_view payload) {
-  constexpr std::string_view header = "\x07\x81";
-  constexpr std::string_view alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  if (!payload.starts_with(header)) return {};
-  std::uint64_t id = 0;
-  for (const char byte : payload.substr(header.size(), sizeof id))
-    id = id << 8 | static_cast<std::uint8_t>(byte);
-  std::string type;
-  for (int shift = 58; shift >= 10; shift -= 6) type += alphabet[(id >> shift) % alphabet.size()];
-  return type;
-}
 
 // A DUMP payload ends with its RDB version, in two little-endian bytes, and a checksum of eight.
 bool needs_valkey_9(const core::MovedKey& key) {
@@ -49,8 +36,16 @@ void SlotImport::clear() {
   scan_.stop();
 }
 
+bool SlotImport::needs_client() const {
+  const auto* batch = waiting_.empty() ? nullptr : std::get_if<core::ImportKeys>(&waiting_.front());
+  const auto is_of_module = [](const core::MovedKey& key) {
+    return key.payload && !module_type_in(*key.payload).empty();
+  };
+  return batch != nullptr && std::ranges::any_of(batch->keys, is_of_module);
+}
+
 std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const core::SlotKeyCounts& counts,
-                                                 bool replica_on_valkey_8) {
+                                                 const Replicas& replicas) {
   std::vector<Answer> answers;
   if (waiting_.empty() || api_.writes_are_paused()) return answers;
   Answer answer;
@@ -61,8 +56,8 @@ std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const co
     const auto& keys = std::get<core::ImportKeys>(waiting_.front());
     answer.transfer = keys.transfer;
     if (keys.may_evict && eviction_.goes_first(ctx, now, answer.error)) return answers;
-    // Such a replica would skip the key and still acknowledge the offset, so a failover would lose it.
-    if (replica_on_valkey_8 && std::ranges::any_of(keys.keys, needs_valkey_9))
+    if (needs_client()) answer.error = replicas.missing_module;
+    if (replicas.any_on_valkey_8 && std::ranges::any_of(keys.keys, needs_valkey_9))
       answer.error = "a replica runs Valkey 8, which cannot load keys from Valkey 9: upgrade it first";
     if (answer.error.empty()) answer.error = write(ctx, keys);
   }
@@ -112,9 +107,9 @@ std::string SlotImport::write(Ctx* ctx, const core::MovedKey& key) {
                                                 static_cast<long long>(key.expires_at_ms)));
     return error_of(reply, "PEXPIREAT");
   }
-  // Outside a client's command, the server takes a type that it does not know for a corrupt RDB file, and exits.
+  // RESTORE would only say that the payload is bad.
   if (const auto type = module_type_in(*key.payload); !type.empty()) {
-    const Reply scan(api_, api_.Call(ctx, "SCAN", "ccccc", "0", "COUNT", "1", "TYPE", type.c_str()));
+    const Reply scan(api_, api_.Call(ctx, "SCAN", "Kccccc", "0", "COUNT", "1", "TYPE", type.c_str()));
     if (error_of(scan, "SCAN").starts_with("ERR unknown type name"))
       return "the module for the data type " + type + " is not loaded";
   }

@@ -31,8 +31,15 @@ class SlotImport {
   void import(core::ImportKeys action) { waiting_.emplace_back(std::move(action)); }
   void clear();  // no primary any more: nothing of it is wanted
   bool working() const { return !waiting_.empty(); }
+  // The next step restores values of other modules. It has to run as a client's command, or a value that fails to load ends the server.
+  bool needs_client() const;
+  struct
+      Replicas {  // They would skip a key that they cannot load and still acknowledge the offset, so a failover would lose it.
+    bool any_on_valkey_8 = false;
+    std::string missing_module;
+  };
   std::vector<Answer> step(Ctx* ctx, Instant now, const core::SlotKeyCounts& counts,
-                           bool replica_on_valkey_8);
+                           const Replicas& replicas);
 
  private:
   static constexpr int keys_per_step = 1'000;

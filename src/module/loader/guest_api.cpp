@@ -1,8 +1,10 @@
 #include "module/loader/guest_api.hpp"
 
+#include <algorithm>
 #include <cstring>
 #include <span>
 
+#include "base/text.hpp"
 #include "module/loader/guest_cluster.hpp"
 #include "module/server_api/addresses.hpp"
 
@@ -38,9 +40,42 @@ int update_runtime_arguments(Ctx* ctx, String** arguments, int count) {
   return server().UpdateRuntimeArgs(ctx, all.data(), static_cast<int>(all.size()));
 }
 
+// valkey-search delays the reply to a write unless it is told of a transaction or a script, and does not ask whether it may.
+int context_flags(Ctx* ctx) {
+  const int flags = server().GetContextFlags(ctx);
+  const bool cannot_wait = (flags & context_flag::deny_blocking) != 0 &&
+                           (flags & (context_flag::replicated | context_flag::loading)) == 0;
+  return flags | (cannot_wait || guests().is_in_transaction ? context_flag::multi : 0);
+}
+
+const ClientInfo* served_client() {
+  return guests().host != nullptr && std::this_thread::get_id() == guests().main_thread
+             ? guests().host->served_client
+             : nullptr;
+}
+
+// If this module runs a client's command, the server knows only of a call.
+unsigned long long client_id(Ctx* ctx) {
+  return served_client() != nullptr ? served_client()->id : server().GetClientId(ctx);
+}
+
+int client_info(ClientInfo* info, std::uint64_t id) {
+  if (served_client() == nullptr || info == nullptr || info->version != 1)
+    return server().GetInfoOfAnyClient(info, id);
+  return guests().host->GetClientInfoById(info, id);
+}
+
 // ---- in a cluster ----
 
-int context_flags(Ctx* ctx) { return server().GetContextFlags(ctx) | context_flag::cluster; }
+int context_flags_in_cluster(Ctx* ctx) { return context_flags(ctx) | context_flag::cluster; }
+
+int create_command(Ctx* ctx, const char* name, CommandFunction function, const char* flags, int first,
+                   int last, int step) {
+  const auto forbids_cluster = [](std::string_view flag) { return equal_ignoring_case(flag, "no-cluster"); };
+  if (flags != nullptr && std::ranges::any_of(split_words(flags), forbids_cluster)) return api_err;
+  return server().CreateCommand(ctx, name, function, flags, first, last, step);
+}
+
 const char* own_node_id() { return cluster().own_id(); }
 std::size_t cluster_size() { return cluster().size(); }
 // A native cluster pauses its clients during a planned failover, and that tells modules not to write.
@@ -93,7 +128,7 @@ int node_info(Ctx*, const char* id, char* ip, char* primary, int* port, int* fla
 int node_info_for_client(Ctx*, std::uint64_t client, const char* id, char* ip, char* primary, int* port,
                          int* flags) {
   ClientInfo info;
-  if (server().GetClientInfoById(&info, client) != api_ok) return api_err;
+  if (client_info(&info, client) != api_ok) return api_err;
   return describe_node(id, info.ipv6(), ip, primary, port, flags);
 }
 
@@ -145,10 +180,14 @@ void substitute(std::span<const Substitute> substitutes, std::string_view name, 
 }  // namespace
 
 int find_for_guest(const char* name, void* target) {
-  static const Substitute always[] = {{"SetModuleAttribs", set_module_attributes},
+  static const Substitute always[] = {{"GetContextFlags", context_flags},
+                                      {"GetClientId", client_id},
+                                      {"GetClientInfoById", client_info},
+                                      {"SetModuleAttribs", set_module_attributes},
                                       {"UpdateRuntimeArgs", update_runtime_arguments}};
   static const Substitute in_cluster[] = {
-      {"GetContextFlags", context_flags},
+      {"GetContextFlags", context_flags_in_cluster},
+      {"CreateCommand", create_command},
       {"GetMyClusterID", own_node_id},
       {"GetClusterSize", cluster_size},
       {"GetClusterNodesList", list_nodes},
@@ -169,6 +208,8 @@ int find_for_guest(const char* name, void* target) {
   return api_ok;
 }
 
-bool reports_cluster(const void* function) { return function == reinterpret_cast<void*>(context_flags); }
+bool reports_cluster(const void* function) {
+  return function == reinterpret_cast<void*>(context_flags_in_cluster);
+}
 
 }  // namespace vswim::module

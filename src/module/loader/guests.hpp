@@ -1,12 +1,14 @@
 // The modules that the loader has loaded, called guests. The functions that they call carry no context of ours, so this is global.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <list>
 #include <map>
 #include <string>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -41,9 +43,11 @@ struct Guests {
 
   Api api;
   FindFunction find_in_server = nullptr;
-  bool is_hosted = false;  // This library is also loaded as the module itself.
+  const Api* host = nullptr;  // It is null unless this library is also loaded as the module itself.
   GuestCluster* cluster =
       nullptr;  // It is null in a set and in a native cluster, where guests get the server's own answers.
+  std::atomic<bool> is_in_transaction = false;  // This module runs one, of which the server knows nothing.
+  const std::thread::id main_thread = std::this_thread::get_id();
   std::list<Guest> all;
   std::vector<void*> unused_libraries;  // They are closed once the server has forgotten their functions.
 };

@@ -47,7 +47,7 @@ std::string load_own_module(const Api& api, Ctx* ctx) {
       api, api.CallAsTyped(ctx, names.of("slowlog"), "c", "RESET"));  // The arguments may contain a password.
   if (loading.get() == nullptr)
     return "the MODULE command is disabled, so the line " + line + " has to come before this one";
-  return guests().is_hosted ? "" : "valkey-swim itself could not be loaded";
+  return guests().host != nullptr ? "" : "valkey-swim itself could not be loaded";
 }
 
 // The files of the modules that were loaded without the loader.
@@ -106,7 +106,7 @@ std::string start(const Api& api, Ctx* ctx, Guest& guest, std::span<String*> arg
 // Returns why the guest is not loaded.
 std::string try_to_load(const Api& api, Ctx* ctx, std::span<String*> arguments) {
   const int flags = api.GetContextFlags(ctx);
-  if (!guests().is_hosted && (flags & context_flag::cluster) == 0) {
+  if (guests().host == nullptr && (flags & context_flag::cluster) == 0) {
     if (std::string error = load_own_module(api, ctx); !error.empty()) return error;
   }
   if (guests().find_cluster()) guests().cluster->refresh();

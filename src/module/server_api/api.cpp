@@ -8,6 +8,8 @@ bool Api::bind(Ctx* ctx, std::string& missing) {
   const auto get = *reinterpret_cast<GetApi*>(ctx);
   const auto find = [&](const char* name, void* slot) { return get(name, slot) == api_ok; };
   if (!find("ValkeyModule_Call", static_cast<void*>(&CallUncounted))) missing = "Call";
+  if (!find("ValkeyModule_GetClientInfoById", static_cast<void*>(&GetInfoOfAnyClient)))
+    missing = "GetClientInfoById";
 
 #define VSWIM_BIND(result, name, parameters)                   \
   if (!find("ValkeyModule_" #name, static_cast<void*>(&name))) \

@@ -87,8 +87,8 @@ struct KeyInfo {
 
 namespace context_flag {
 constexpr int script = 1 << 0, multi = 1 << 1, primary = 1 << 2, replica = 1 << 3, read_only = 1 << 4,
-              cluster = 1 << 5, append_only = 1 << 6, loading = 1 << 13, is_child = 1 << 20,
-              deny_blocking = 1 << 21, resp3 = 1 << 22, server_startup = 1 << 24;
+              cluster = 1 << 5, append_only = 1 << 6, replicated = 1 << 12, loading = 1 << 13,
+              is_child = 1 << 20, deny_blocking = 1 << 21, resp3 = 1 << 22, server_startup = 1 << 24;
 }
 namespace notify {
 constexpr int generic = 1 << 2, string = 1 << 3, list = 1 << 4, set = 1 << 5, hash = 1 << 6, zset = 1 << 7,
@@ -170,7 +170,6 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(int, SelectDb, (Ctx*, int))                                                                              \
   X(unsigned long long, DbSize, (Ctx*))                                                                      \
   X(unsigned long long, GetClientId, (Ctx*))                                                                 \
-  X(int, GetClientInfoById, (void*, std::uint64_t))                                                          \
   X(String*, GetClientUserNameById, (Ctx*, std::uint64_t))                                                   \
   X(int, DeauthenticateAndCloseClient, (Ctx*, std::uint64_t))                                                \
   X(int, RedactClientCommandArgument, (Ctx*, int))                                                           \
@@ -282,10 +281,20 @@ struct Api {
   VSWIM_API_OPTIONAL(VSWIM_DECLARE)
 #undef VSWIM_DECLARE
   CallReply* (*CallUncounted)(Ctx*, const char*, const char*, ...) = nullptr;
+  int (*GetInfoOfAnyClient)(void*, std::uint64_t) = nullptr;
+  // Beside other modules, this is the client for whom a call runs. The call's own client may have a copy of its id
+  // (ClientTable::verified), and Valkey 9.1 crashes if it is asked about the id of a call.
+  mutable const ClientInfo* served_client = nullptr;
   mutable int calls = 0;  // of this module that are under way: the filter is asked about their commands, too
   mutable KeyLookup key_lookup = KeyLookup::open;  // Use KeyLookupScope to change it.
   CommandNames names;
   bool gives_own_words = false;  // a command of this module's has the server's own list (requirements.hpp)
+
+  int GetClientInfoById(ClientInfo* info, std::uint64_t id) const {
+    if (served_client == nullptr || served_client->id != id) return GetInfoOfAnyClient(info, id);
+    *info = *served_client;
+    return api_ok;
+  }
 
   // By the name that this server has for the command at present: as users type it.
   template <class... Arguments>

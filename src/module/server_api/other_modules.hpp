@@ -18,6 +18,9 @@ struct OtherModule {
   // not name, and a migration would miss the change.
   bool is_unsafe_to_migrate = false;
   bool finds_cluster = false;  // The loader has loaded it.
+  std::vector<std::string> write_commands{};
+
+  std::string plain_name() const;  // as other nodes are told it
 };
 
 using MayWrite = std::function<bool(std::string_view command)>;

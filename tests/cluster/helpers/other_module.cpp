@@ -10,7 +10,7 @@
 //   DOC.LATER word...        the same as DOC.CALL from a timer, when no command runs; DOC.ANSWER: its reply
 //   DOC.LATE key             answers a moment later
 //   DOC.WAIT key             blocks on the key until the client leaves
-//   DOC.NEW key              stores a value of its own data type, if the module is named "typed"
+//   DOC.NEW key              stores a value of its own data type, if the module is named "typed"; with a second argument, it cannot load one
 //   DOC.LOGIN rule...        logs the client in as a new user of this module's own
 //   DOC.RUN program          twice, in a forked child and by system(); its exit codes added
 #include <sys/wait.h>
@@ -260,7 +260,8 @@ extern "C" __attribute__((visibility("default"))) int ValkeyModule_OnLoad(Ctx* c
   SetModuleAttribs(ctx, name, 1, 1);
   constexpr int hashes = 1 << 6;
   if (std::strcmp(name, "late") == 0 && SubscribeToKeyspaceEvents(ctx, hashes, on_hash) != 0) return 1;
-  const TypeMethods methods;
+  TypeMethods methods;
+  if (count > 1) methods.load = [](void*, int) -> void* { return nullptr; };
   if (std::strcmp(name, "typed") == 0) data_type = CreateDataType(ctx, "doc-Type1", 3, &methods);
   const bool made = CreateCommand(ctx, "doc.set", set, "write deny-oom", 1, 1, 1) == 0 &&
                     CreateCommand(ctx, "doc.fill", fill, "write", 1, 1, 1) == 0 &&

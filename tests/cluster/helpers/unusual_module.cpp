@@ -1,8 +1,14 @@
 // A module for tests only, which uses the parts of the module API that act outside of a client's command.
 //
-//   loadmodule unusual_module.so [prefix|guard]
+//   loadmodule unusual_module.so [prefix|guard|delay|ranges]
 //                                "prefix": a command filter puts "{b}" before the key of SET and GET
 //                                "guard": AUTH is refused, even with the right password
+//                                "delay": the reply to a command that deletes a key comes late, as with valkey-search
+//   ODD.FLAGS key                a write that replies with the flags of its context
+//   ODD.WHO key                  a write that replies with the id of its client, if it can look that client up
+//   ODD.TRY key                  calls SET, and replies whether the call has returned anything
+//   ODD.RANGES                   the length of CLUSTER SLOTS when the server's role last changed, or with "ranges" when a string did
+//   ODD.ALONE                    is declared as "no-cluster"
 //   ODD.THREAD ms word...        after that time, a thread calls the command and replies; "!" before it replicates the call
 //   ODD.CALL word...             calls the command at once
 //   ODD.SETLATE key value        writes only when ODD.RELEASE lets it reply
@@ -20,7 +26,7 @@
 namespace {
 
 std::vector<BlockedClient*> unreleased;
-long long ended_children = 0;
+long long ended_children = 0, last_ranges = 0;
 
 std::vector<std::string> texts_of(String** words, int count) {
   std::vector<std::string> texts;
@@ -127,6 +133,46 @@ void add_prefix(FilterCtx* filter) {
   ValkeyModule_CommandFilterArgReplace(filter, 1, ValkeyModule_CreateString(nullptr, key.data(), key.size()));
 }
 
+int delay_reply(Ctx* ctx, int, const char*, String*) {
+  constexpr int in_multi_script_or_replication = 3 | 1 << 12;
+  if ((ValkeyModule_GetContextFlags(ctx) & in_multi_script_or_replication) != 0) return 0;
+  const auto unblock = [](Ctx*, void* client) {
+    ValkeyModule_UnblockClient(static_cast<BlockedClient*>(client), nullptr);
+  };
+  if (BlockedClient* client = ValkeyModule_BlockClient(ctx, nullptr, nullptr, nullptr, 0))
+    ValkeyModule_CreateTimer(ctx, 1, unblock, client);
+  return 0;
+}
+
+int tell_flags(Ctx* ctx, String**, int) {
+  return ValkeyModule_ReplyWithLongLong(ctx, ValkeyModule_GetContextFlags(ctx));
+}
+
+int tell_client(Ctx* ctx, String**, int) {
+  const auto id = ValkeyModule_GetClientId(ctx);
+  const int status = ValkeyModule_GetClusterNodeInfoForClient(ctx, id, ValkeyModule_GetMyClusterID(), nullptr,
+                                                              nullptr, nullptr, nullptr);
+  return ValkeyModule_ReplyWithLongLong(ctx, status == 0 ? static_cast<long long>(id) : 0);
+}
+
+int try_to_set(Ctx* ctx, String** words, int) {
+  CallReply* reply = ValkeyModule_Call(ctx, "SET", "!sc", words[1], "set");
+  if (reply != nullptr) ValkeyModule_FreeCallReply(reply);
+  return ValkeyModule_ReplyWithLongLong(ctx, reply != nullptr ? 1 : 0);
+}
+
+int count_ranges(Ctx* ctx) {
+  constexpr int array = 3;
+  CallReply* slots = ValkeyModule_Call(ctx, "CLUSTER", "Ec", "SLOTS");
+  last_ranges = ValkeyModule_CallReplyType(slots) == array
+                    ? static_cast<long long>(ValkeyModule_CallReplyLength(slots))
+                    : -1;
+  ValkeyModule_FreeCallReply(slots);
+  return 0;
+}
+
+int tell_ranges(Ctx* ctx, String**, int) { return ValkeyModule_ReplyWithLongLong(ctx, last_ranges); }
+
 // It has handled the attempt, and has not logged the client in.
 int refuse_login(Ctx*, String*, String*, String**) { return 0; }
 
@@ -137,12 +183,23 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   const std::string mode = count > 0 ? text_of(words[0]) : "";
   if (mode == "prefix") ValkeyModule_RegisterCommandFilter(ctx, add_prefix, 0);
   if (mode == "guard") ValkeyModule_RegisterAuthCallback(ctx, refuse_login);
+  constexpr int generic_changes = 1 << 2, string_changes = 1 << 3;
+  constexpr ServerEvent role_event{0, 1};
+  if (mode == "delay") ValkeyModule_SubscribeToKeyspaceEvents(ctx, generic_changes, delay_reply);
+  ValkeyModule_SubscribeToServerEvent(ctx, role_event,
+                                      [](Ctx* own, ServerEvent, std::uint64_t, void*) { count_ranges(own); });
+  if (mode == "ranges")
+    ValkeyModule_SubscribeToKeyspaceEvents(
+        ctx, string_changes, [](Ctx* own, int, const char*, String*) { return count_ranges(own); });
+  ValkeyModule_CreateCommand(ctx, "odd.alone", tell_flags, "no-cluster", 0, 0, 0);
+  ValkeyModule_CreateCommand(ctx, "odd.who", tell_client, "write", 1, 1, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.flags", tell_flags, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.setlate", set_late, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.yield", yield_and_set, "write", 1, 1, 1);
   const std::pair<const char*, CommandFunction> keyless[] = {
       {"odd.thread", call_in_thread}, {"odd.call", call_now},    {"odd.release", release},
       {"odd.become", become},         {"odd.fork", start_child}, {"odd.children", count_children},
-      {"odd.load", load_dump}};
+      {"odd.load", load_dump},        {"odd.try", try_to_set},   {"odd.ranges", tell_ranges}};
   for (const auto& [name, function] : keyless) ValkeyModule_CreateCommand(ctx, name, function, "", 0, 0, 0);
   return 0;
 }

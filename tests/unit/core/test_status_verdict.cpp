@@ -551,10 +551,10 @@ TEST_CASE("a replica whose address another server has by now is not to be starte
 TEST_CASE("modules are compared only between servers that tell of theirs and have data", "[core][status]") {
   auto cluster = healthy();
   for (auto& shard : cluster.shards) {
-    for (auto& node : shard.nodes) node.facts->modules = {"swim"};
+    for (auto& node : shard.nodes) node.modules = {"swim"};
   }
   auto& nodes = cluster.shards[0].nodes;
-  nodes[0].facts->modules.emplace_back("json");
+  nodes[0].modules.emplace_back("json");
   CHECK(module_warnings(cluster).at(0) ==
         "the module 'json' is not loaded on 10.0.0.11:6379, 10.0.0.2:6379, 10.0.0.12:6379 and 2 more; load "
         "it on every server");
@@ -562,6 +562,6 @@ TEST_CASE("modules are compared only between servers that tell of theirs and hav
   nodes[1].arbiter = true;
   CHECK(module_warnings(cluster).empty());
   nodes[1].arbiter = false;
-  nodes[1].facts->modules.clear();  // as from an older release
+  nodes[1].modules.clear();  // as from an older release
   CHECK(module_warnings(cluster).empty());
 }

@@ -1,0 +1,67 @@
+#!/usr/bin/python3
+"""A value of another module that fails to load ends no server, and no migration leaves it without a replica."""
+import pytest
+
+from clusters import Cluster
+from expect import MODULE, check, check_error, equal, wait_until
+from harness import main
+from resp import slot_of
+
+pytestmark = [pytest.mark.module_only("it needs this module's migrations and confirmed writes"), pytest.mark.also_on("8")]
+
+TYPED, REFUSING = (f"{MODULE.parent / 'other_module.so'} {arguments}" for arguments in ("typed", "typed refuses"))
+KEY = "{b}value"
+
+
+def start(*lines):
+    """The first server has the key, and the third replicates the second."""
+    source, target, replica = cluster = Cluster(3, config={"swim.migratable-modules": "typed"})
+    for server, line in zip(cluster, lines):
+        server.modules = [line] if line else []
+    cluster.start().create_small([source, target], [(replica, target)])
+    source.call("DOC.NEW", KEY)
+    return cluster
+
+
+def failure_of_migration(source, target):
+    source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(KEY), slot_of(KEY), "NODE", target.id())
+    wait_until(lambda: "failed" in str(source.call("CLUSTER", "GETSLOTMIGRATIONS")), "the migration fails")
+    equal(source.call("EXISTS", KEY), 1, "the key stays at the source")
+    return str(source.call("CLUSTER", "GETSLOTMIGRATIONS"))
+
+
+def test_a_migration_fails_if_the_targets_module_refuses_a_value():
+    cluster = start(TYPED, REFUSING, REFUSING)
+    check("Bad data format" in failure_of_migration(*cluster[:2]), "the reason")
+    equal(cluster.running(), cluster[:], "the servers that run")
+
+
+def test_a_migration_fails_if_a_replica_of_the_target_lacks_the_module():
+    source, target, _ = start(TYPED, TYPED, None)
+    wait_until(lambda: "'typed' is not loaded" in str(target.call("SWIM.STATUS")), "the target knows")
+    check("'typed' is not loaded on the replica" in failure_of_migration(source, target), "the reason")
+
+
+def test_a_write_is_not_confirmed_by_a_replica_that_lacks_its_module():
+    _, primary, _ = start(TYPED, TYPED, None)
+    client = primary.connect(timeout_s=30)
+    client.call("CLIENT", "CAPA", "confirmed-writes")
+    wait_until(lambda: client.call("SET", "{a}first", 1), "a confirmed write of a built-in type")
+    check_error(client.ask("DOC.NEW", "{a}value"), "NOREPLICAS the module 'typed' is not loaded on the replica")
+    check_error(client.pipeline([["MULTI"], ["DOC.NEW", "{a}value"], ["EXEC"]])[-1], "EXECABORT")
+
+
+def test_a_script_that_waits_for_replicas_does_not_restore_such_a_value():
+    source, target, _ = start(TYPED, REFUSING, REFUSING)
+    payload = source.call("EVAL", "return {string.byte(redis.call('DUMP', KEYS[1]), 1, -1)}", 1, KEY)
+    client = target.connect(timeout_s=30)
+    client.call("CLIENT", "CAPA", "confirmed-writes")
+    wait_until(lambda: client.call("SET", "{a}first", 1), "a confirmed write")
+    script = ["EVAL", "return redis.pcall('RESTORE', KEYS[1], 0, ARGV[1])", 1, "{a}copy", bytes(payload)]
+    check_error(client.ask(*script), "ERR RESTORE of a module's value")
+    transaction = [["MULTI"], ["EVAL", "return 1", 0], ["RESTORE", "{a}copy", 0, bytes(payload)], ["EXEC"]]
+    check_error(client.pipeline(transaction)[-1][1], "ERR RESTORE of a module's value")
+
+
+if __name__ == "__main__":
+    main()
