@@ -107,7 +107,7 @@ int on_notification(Ctx* ctx, int type, const char*, String* key) {
     if (host().routing().policy.counts_keys_by_slot)
       host().keyspace().added(loaded->api.text(key), loaded->api.GetSelectedDb(ctx));
   } else {
-    if ((type & (notify::expired | notify::evicted)) == 0) ++host().filter().counters.writes;
+    if ((type & (notify::expired | notify::evicted | notify::stream)) == 0) ++host().filter().counters.writes;
     host().key_written(ctx, key, (type & notify::evicted) != 0);
   }
   return api_ok;

@@ -77,6 +77,11 @@ bool Mailbox::submit(contract::Operation operation) {
   return wake_node;
 }
 
+bool Mailbox::has_room_for(std::size_t operations) const {
+  const std::lock_guard lock(mutex_);
+  return operations_.size() + operations <= operations_max_ / 2;
+}
+
 std::vector<contract::Event> Mailbox::drain_events() {
   const std::lock_guard lock(mutex_);
   resets_taken_ = resets_posted_;

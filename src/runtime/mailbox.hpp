@@ -42,6 +42,8 @@ class Mailbox {
   // True when the node thread has to be woken, which a Pulse is not worth. A full queue answers the operation
   // itself: it never happened.
   bool submit(contract::Operation operation);
+  // Whether so many more operations leave half of the queue free.
+  bool has_room_for(std::size_t operations) const;
   std::vector<contract::Event> drain_events();
   std::vector<contract::Event> take_events_if(bool (*wanted)(const contract::Event&));
   std::vector<Note> drain_notes();

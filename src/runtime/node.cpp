@@ -60,6 +60,8 @@ void Node::submit(contract::Operation operation) {
   asio::post(state_->context, [state = state_.get()] { state->driver.on_operations_waiting(); });
 }
 
+bool Node::has_room_for(std::size_t operations) const { return state_->mailbox.has_room_for(operations); }
+
 std::vector<contract::Event> Node::drain_events() { return state_->mailbox.drain_events(); }
 std::vector<contract::Event> Node::take_events_if(bool (*wanted)(const contract::Event&)) {
   return state_->mailbox.take_events_if(wanted);

@@ -62,6 +62,7 @@ class Node {
   ~Node();  // stops the thread; without stop() nothing is told to the others (as in a crash)
 
   void submit(contract::Operation operation);
+  bool has_room_for(std::size_t operations) const;  // without crowding out those of Core
   // Everything that waits, in order. Never blocks.
   std::vector<contract::Event> drain_events();
   // The other events stay in the queue.

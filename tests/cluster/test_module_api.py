@@ -46,6 +46,24 @@ def test_calls_from_a_thread_are_routed():
         check("non local key" in str(server.ask("ODD.THREAD", 50, "!", "SET", key, 3)), f"{key} at {server}")
 
 
+@pytest.mark.module_only("natively, a thread's call does not know of READONLY")
+def test_a_call_reads_at_a_replica_after_the_command_has_ended():
+    primary, _, replica = cluster = two_shards()
+    primary.call("SET", HERE, "value")
+    cluster.wait_replicated()
+    equal(replica.call("ODD.THREAD", 10, "GET", HERE), "value", "the reply")
+
+
+@pytest.mark.versions("9.1", reason="older servers end all waits when their role changes")
+def test_a_query_of_a_module_outlasts_a_planned_failover():
+    old, _, new = two_shards()
+    client = old.connect(timeout_s=60)
+    client.send(["ODD.THREAD", 2000, "PING"])
+    wait_until(lambda: old.fields("INFO", "clients")["blocked_clients"] == "1" or client.answers_within(0), "it waits")
+    new.call("CLUSTER", "FAILOVER")
+    check(str(client.read()).startswith(("PONG", "UNBLOCKED")), "it gets a reply")
+
+
 def test_a_refused_call_returns_null():
     first = two_shards()[0]
     equal([first.call("ODD.TRY", HERE), first.call("ODD.TRY", ELSEWHERE)], [1, 0], "whether the calls have returned a reply")
@@ -66,7 +84,7 @@ def test_a_callback_can_ask_for_the_slots_during_replication_and_while_the_role_
 def test_the_loader_tells_a_module_of_the_cluster_and_of_a_confirmed_transaction():
     first = two_shards(through_loader(UNUSUAL), {"swim.min-sync-replicas": 1})[0]
     check_error(first.ask("ODD.ALONE"), "ERR unknown command")
-    in_multi = 2
+    in_multi = 1 << 1 | 1 << 21  # MULTI and DENY_BLOCKING
     equal(wait_until(lambda: first.call("ODD.FLAGS", HERE), "a confirmed write") & in_multi, 0, "outside of a transaction")
     equal(first.connect().pipeline([["MULTI"], ["ODD.FLAGS", HERE], ["EXEC"]])[-1][0] & in_multi, in_multi, "inside of one")
     for before in [], [["ODD.THREAD", 0, "PING"]]:
@@ -93,6 +111,8 @@ def test_confirmed_commands_that_delete_a_key_survive_a_delayed_reply():
     wait_until(lambda: source.call("RPUSH", HERE, "only"), "a confirmed write")
     pops = [["MULTI"], ["BLPOP", HERE, 0], ["BLPOP", HERE, 0], ["EXEC"]]
     equal(source.connect(timeout_s=30).pipeline(pops)[-1], [[HERE, "only"], None], "BLPOP in a transaction")
+    source.call("RPUSH", HERE, "again")
+    equal(source.call("BLPOP", HERE, 0), [HERE, "again"], "BLPOP by itself")
     source.call("SET", HERE, 1)
     open_slot(slot_of(HERE), source, target)
     equal(source.call("MIGRATE", target.host, target.port, HERE, 0, 5000), "OK", "MIGRATE")

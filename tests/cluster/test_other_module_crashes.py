@@ -36,6 +36,21 @@ def test_a_blocking_command_is_kept_out_of_a_transaction_of_the_module(cluster):
     check(str(replies[-1]).startswith("EXECABORT"), f"EXEC is refused: {replies}")
 
 
+def test_a_blocking_command_is_never_run_by_a_call(cluster):
+    """The server would crash when its client leaves."""
+    server = cluster[0]
+    confirmed, paused = server.connect(), server.connect()
+    confirmed.call("CLIENT", "CAPA", "confirmed-writes")
+    check("cannot wait for replicas" in str(confirmed.ask("DOC.WAIT", KEY)), "it is refused with confirmed writes")
+    server.call("CLIENT", "PAUSE", 60_000, "WRITE")
+    paused.send(["DOC.WAIT", KEY])
+    wait_until(lambda: "flags=b" in server.call("CLIENT", "LIST"), "it is put off")
+    server.call("CLIENT", "UNPAUSE")
+    wait_until(lambda: server.fields("INFO", "clients")["total_blocking_keys"] != "0", "it waits for its key")
+    paused.close()
+    wait_until(lambda: server.fields("INFO", "clients")["total_blocking_keys"] == "0", "the wait has ended")
+
+
 def test_a_blocked_client_disconnects_or_is_redirected(cluster):
     source, target, _ = cluster
 

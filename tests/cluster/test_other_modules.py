@@ -92,11 +92,9 @@ def rights_hold(first):
 
 
 def replicas_obey_their_primary_alone(primary, replica):
-    """A replica refuses what another module calls there, and does what it called at the primary."""
+    """A replica refuses the writes that another module calls there, and does what it called at the primary."""
     reader = replica.connect()
-    for words in (("HSET", HERE, "a", 2), ("HGET", HERE, "a")):
-        error = reader.ask("DOC.CALL", *words)
-        check(isinstance(error, RespError) and "non local key" in str(error), f"{words} at a replica: {error}")
+    check("non local key" in str(reader.ask("DOC.CALL", "HSET", HERE, "a", 2)), "a write at a replica")
     reader.call("READONLY")
     equal(reader.call("DOC.CALL", "HGET", HERE, "a"), "1", "a reader")
     check(isinstance(reader.ask("DOC.CALL", "HSET", HERE, "a", 2), RespError), "a reader that writes")

@@ -49,7 +49,7 @@ bool BlockingCommands::answer(Ctx* ctx, const std::shared_ptr<Waiting>& shared) 
       waiting.answer.emplace(api_, std::move(verdict.text));
     }
   }
-  if (!waiting.answer) return false;
+  if (!waiting.answer || !waiting.answer->has_come()) return false;
   const ClientState* client = clients_.find(waiting.client);
   const std::string_view error = waiting.answer->error();
   if (!waiting.word && client && filter_.confirms(*client) && (error.empty() || error.starts_with("ASK ")))
@@ -151,7 +151,7 @@ void BlockingCommands::end_waits_in_server(Ctx* ctx) {
   for (const ListedClient& client : list_clients(api_, ctx, ended)) {
     const ClientState* state = clients_.find(client.id);
     if (!client.blocked || state == nullptr) continue;
-    if (state->may_have_run) {  // After a redirect, its library would run the command again.
+    if (state->is_in_module) {  // After a redirect, its library would run the command again.
       const bool is_held =
           state->order != Order::none || (state->waits_for_us && !waiting_clients_.has_run(client.id));
       if (!is_held) api_.DeauthenticateAndCloseClient(ctx, client.id);

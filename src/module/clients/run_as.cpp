@@ -67,12 +67,17 @@ Answer RunAs::answer_of(Ctx* ctx, CallReply* reply) {
   return next.error().empty() ? Answer(api_, nullptr) : std::move(next);
 }
 
+// A blocking command that has not replied is waiting for data, unless it has written.
+bool RunAs::is_delayed_by_module(std::uint64_t writes_before) const {
+  return filter_.situation.beside_others && filter_.counters.writes != writes_before;
+}
+
 // Another module may delay the reply to a write, and the server crashes unless the call allows that. If nothing was written, the
 // command itself has begun to wait, so it is called again in a way that forbids that.
 Answer RunAs::call_without_waiting(Ctx* ctx, const std::string& format, String** arguments, int count) {
   const std::uint64_t writes = filter_.counters.writes;
   CallReply* reply = call(ctx, (format + "K").c_str(), arguments, count);
-  if (api_.CallReplyType(reply) == reply_type::promise && filter_.counters.writes == writes) {
+  if (api_.CallReplyType(reply) == reply_type::promise && !is_delayed_by_module(writes)) {
     api_.CallReplyPromiseAbort(reply, nullptr);
     api_.FreeCallReply(reply);
     reply = call(ctx, format.c_str(), arguments, count);
@@ -163,7 +168,7 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, const PartOfTrans
   if (command && command->blocking && command->has_keys() && !command->of_module &&
       filter_.situation.beside_others)
     return call_without_waiting(ctx, format.c_str(), arguments, count);
-  if (!command || !command->blocking)
+  if (!command || !command->blocking || command->of_module)
     format.add("K");  // else the server ends when a module has its client wait
   if (!command || command->special != Special::publish || count != 3)
     return answer_of(ctx, call(ctx, format.c_str(), arguments, count, part.releases_words));
@@ -186,8 +191,9 @@ Answer RunAs::run_in_server(Ctx* ctx, String** arguments, int count) {
 }
 
 Answer RunAs::execute_or_wait(Ctx* ctx, String** arguments, int count) {
+  const std::uint64_t writes = filter_.counters.writes;
   CallReply* reply = call(ctx, Format().add("v!EMSK").add(protocol()).c_str(), arguments, count);
-  const bool waits = reply && api_.CallReplyType(reply) == reply_type::promise;
+  const bool waits = api_.CallReplyType(reply) == reply_type::promise && !is_delayed_by_module(writes);
   return waits ? Answer(api_, reply) : answer_of(ctx, reply);
 }
 

@@ -38,8 +38,8 @@ struct ClientState {
   const void* address = nullptr;        // of the server's client (ClientTable::verified)
   std::int32_t waiting_slot = no_slot;  // its last command may wait for keys of this slot, in the server
   bool waiting_writes = false;
-  bool may_have_run =
-      false;  // That command is another module's and not declared as blocking, so it may only await its reply.
+  // Its last command is another module's, and is not declared as blocking. If it is blocked, it may only await its reply.
+  bool is_in_module = false;
   Order order = Order::none;          // what the filter left for its last command
   bool order_asking = false;          // and that came after ASKING
   String* order_word = nullptr;       // a reference to the word in whose place the order's name stands
@@ -83,7 +83,7 @@ struct ClientState {
   // It is blocked, and will be judged before it does anything: here, in an order that CLIENT PAUSE has put
   // off, or when the routing changes.
   bool waits_harmlessly() const {
-    return waits_for_us || order != Order::none || (waiting_slot != no_slot && !may_have_run);
+    return waits_for_us || order != Order::none || (is_in_module ? !waiting_writes : waiting_slot != no_slot);
   }
   void begin_own_transaction(bool after_asking) {
     own_transaction = true;

@@ -78,7 +78,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   const Order left_over = std::exchange(client->order, Order::none);  // the server refused to carry it out
   if (left_over != Order::none) drop_order_word(*client);
   client->waiting_slot = ClientState::no_slot;
-  client->brings_keys = client->may_have_run = false;
+  client->brings_keys = client->is_in_module = false;
   if (call.command.of_module) on_command_of_module(call);
   client->reply = ClientState::Reply::is_free;
   inner.outermost(id, call.asking, client->readonly);
@@ -104,8 +104,8 @@ void Filter::on_command_of_module(const Call& call) {
   client.rights_of = 0;
   if (call.command.blocking) return;
   client.waiting_slot = router.slots_of(call.command, call.arguments).slot;
-  client.waiting_writes = call.command.write;
-  client.may_have_run = somebody_may_wait = true;
+  client.waiting_writes = call.command.write || call.command.may_write || call.command.container;
+  client.is_in_module = somebody_may_wait = true;
 }
 
 // SWIM.STATUS is CLUSTER STATUS, and SWIM.CLUSTER is CLUSTER where clients are to see none. A script's command has room
@@ -414,7 +414,8 @@ bool Filter::puts_off(const Call& call, std::int32_t slot) {
   const unsigned checks = router.checks_of(command, call.arguments);
   if (command.script && (checks & (Checks::write | Checks::may_replicate)) == 0) return false;
   // An order of such a client could not wait for a key: the server puts off the command itself (BlockingCommands::review).
-  if (command.blocking && asks_to_wait(command, call.arguments) && cannot_wait(call.client)) {
+  if (command.blocking && asks_to_wait(command, call.arguments) &&
+      (command.of_module || cannot_wait(call.client))) {
     put_off.insert(call.client.id);
     return false;
   }
@@ -438,7 +439,14 @@ bool Filter::is_refused_now(const Call& call) {
 bool Filter::on_blocking(const Call& call, std::int32_t slot, bool held) {
   if (!asks_to_wait(call.command, call.arguments)) return false;
   const bool can_look = api.key_lookup == KeyLookup::open && call.command.special != Special::stream_read;
-  // The server crashes if a call that another module has blocked is aborted.
+  // The server crashes if a call that another module has blocked is aborted, so such a command can only wait in the server.
+  if (held && call.command.of_module) {
+    replacement.refuse(call, confirms(call.client)
+                                 ? "ERR a blocking command of another module cannot wait for replicas: send "
+                                   "CLIENT CAPA unconfirmed-writes first, and WAIT after it"
+                                 : Router::held_text);
+    return true;
+  }
   if (!held && (call.command.of_module || !hooks.may_wait_here(call.client) ||
                 (can_look && router.finds_a_key(call.command, call.arguments)))) {
     call.client.waiting_slot = slot;

@@ -46,7 +46,8 @@ class Filter {
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
-    std::uint64_t writes = 0;   // that raised a notification; beside other modules, the module listens to all
+    // Those that raised a notification. Streams do not count, because XREADGROUP may create a consumer and then wait.
+    std::uint64_t writes = 0;
     std::uint64_t evicted = 0;  // clients, for what they had queued in MULTI
   };
 

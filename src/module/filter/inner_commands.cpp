@@ -116,7 +116,8 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   query.allow_reads_when_down = situation_.allow_reads_when_down;
   const Outermost& outermost = outer();
   query.asking = outermost.asking;
-  query.readonly_client = outermost.readonly;
+  // A module may call for a READONLY client long after its command, when it replies.
+  query.readonly_client = outermost.readonly || !is_of_script();
   const Instant at = outermost.let_through == Instant{} ? runtime::instant_now() : outermost.let_through;
   if (situation_.exporting) router_.note_silent(*actual, arguments, query.slot);
   const Decision decision = router_.decide(query, *actual, arguments, at);

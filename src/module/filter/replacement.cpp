@@ -74,7 +74,8 @@ void Replacement::order(const Call& call, Order order, unsigned checks) {
   call.client.order = order;
   call.client.order_asking = call.asking;
   call.client.order_is_unchecked = rights == Access::Verdict::unknown;
-  String* name = name_for(call, rights, checks);
+  // The call that follows is shown by MONITOR and the slow log, without the arguments that its module hides.
+  String* name = name_for(call, rights, call.command.of_module ? checks | Checks::quiet : checks);
   if (call.client.in_transaction) return void(api_.CommandFilterArgInsert(call.arguments.filter, 0, name));
   call.client.order_word = api_.HoldString(nullptr, call.arguments.at(0));
   api_.CommandFilterArgReplace(call.arguments.filter, 0, name);

@@ -45,7 +45,8 @@ int context_flags(Ctx* ctx) {
   const int flags = server().GetContextFlags(ctx);
   const bool cannot_wait = (flags & context_flag::deny_blocking) != 0 &&
                            (flags & (context_flag::replicated | context_flag::loading)) == 0;
-  return flags | (cannot_wait || guests().is_in_transaction ? context_flag::multi : 0);
+  if (guests().is_in_transaction) return flags | context_flag::multi | context_flag::deny_blocking;
+  return flags | (cannot_wait ? context_flag::multi : 0);
 }
 
 const ClientInfo* served_client() {

@@ -50,10 +50,13 @@ bool GuestCluster::send(const ModuleMessage& message, const std::optional<NodeId
   std::erase_if(recipients, [&](const NodeId& node) { return !is_reachable(node); });
   if (!node_ || (target && recipients.empty())) return false;
   const std::size_t size = message.payload.size();
-  if (size > ModuleMessage::most_bytes || size * recipients.size() > most_queued_bytes) {
+  const std::size_t copies = (size / ModuleMessage::fragment_bytes + 1) * recipients.size();
+  if (size > ModuleMessage::most_bytes || size * recipients.size() > most_queued_bytes ||
+      !node_->has_room_for(copies)) {
     if (!std::exchange(has_warned_of_size_, true))
       log_.warning("a message of the module '" + message.module +
-                   "' was not sent: the limit is 16 MiB, and 64 MiB for all recipients together");
+                   "' was not sent: the limit is 16 MiB, 64 MiB for all recipients together, and 8192 copies "
+                   "that wait to be sent");
     return false;
   }
   for (const std::string& fragment : fragments_of(message, ++sent_)) {
