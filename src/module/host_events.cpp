@@ -54,6 +54,7 @@ void Host::apply_to_commands() {
   situation_.confirms = settings_.own.min_sync_replicas > 0;
   situation_.server_transactions = settings_.own.server_transactions && can_discard_transactions(api_);
   situation_.script_silence = settings_.script_silence();
+  cluster_.tells_modules_tls_ports = server.yes("tls-cluster");
   situation_.debug = server.text("enable-debug-command");
   situation_.modules = server.text("enable-module-command");
   const bool wanted = server.yes("cluster-slot-stats-enabled");

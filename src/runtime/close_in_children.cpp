@@ -1,6 +1,7 @@
 // The list below is global because the kernel's callback for a forked child carries no context.
 #include "runtime/close_in_children.hpp"
 
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <pthread.h>
 #include <sys/socket.h>
@@ -51,6 +52,7 @@ void close_all() {
 
 void close_in_children(int socket) {
   static const int watched = pthread_atfork(nullptr, nullptr, close_all);
+  fcntl(socket, F_SETFD, FD_CLOEXEC);  // system() and posix_spawn() do not call the handler.
   const std::size_t at = bus_socket_count++;
   if (watched == 0 && at < sockets_max) bus_sockets[at] = {socket, port_of(socket)};
 }

@@ -1,8 +1,11 @@
 #!/usr/bin/python3
 """What another module does outside of a client's command keeps to routing, leases and confirmed writes."""
+import pathlib
+import re
+
 import pytest
 
-from clusters import Cluster
+from clusters import Cluster, survives_a_loss
 from expect import check, check_error, equal, wait_until
 from guest_modules import UNUSUAL, through_loader
 from harness import main
@@ -205,6 +208,39 @@ def test_a_child_of_a_module_does_not_disturb_the_node():
         wait_until(lambda: cluster[0].call("ODD.FORK") > 0, "the child starts")
         wait_until(lambda: cluster[0].call("ODD.CHILDREN") == ended, "the child ends")
     cluster.wait_ok()
+
+
+@pytest.mark.module_only("it is about the sockets of this module")
+def test_a_program_that_a_module_starts_does_not_keep_the_bus_port():
+    server = Cluster(1, config={"loadmodule": UNUSUAL}).start()[0]
+    server.call("ODD.SPAWN")
+    inherited = re.findall(r"socket:\[(\d+)\]", (server.folder / "descriptors").read_text())
+    tables = [line.split() for kind in ("tcp", "udp") for line in pathlib.Path("/proc/net", kind).read_text().splitlines()]
+    of_bus = {fields[9] for fields in tables if fields[1].endswith(f":{server.bus_port:04X}")}
+    check(of_bus and not of_bus.intersection(inherited), f"the bus has {of_bus}, and the program has {inherited}")
+
+
+@only_with_module
+def test_a_confirmed_command_takes_nothing_after_its_client_has_left():
+    server = two_shards(through_loader(UNUSUAL), {"swim.min-sync-replicas": 1})[0]
+    wait_until(lambda: server.call("DEL", HERE) == 0, "a confirmed write")
+    leaving, staying = server.connect(), server.connect(timeout_s=30)
+    for count, client in enumerate((leaving, staying), 1):
+        client.send(["ODD.POP", HERE])
+        wait_until(lambda: server.fields("INFO", "clients")["blocked_clients"] == str(count), "it waits")
+    leaving.close()
+    wait_until(lambda: server.fields("INFO", "clients")["blocked_clients"] == "1", "one has left")
+    server.call("RPUSH", HERE, "first", "second")
+    equal([staying.read(), server.call("LRANGE", HERE, 0, -1)], ["first", ["second"]], "the reply and the list")
+
+
+@only_with_module
+def test_a_module_is_told_not_to_write_on_a_primary_without_a_lease():
+    primary, *others = two_shards(through_loader(UNUSUAL))
+    wait_until(lambda: survives_a_loss(primary) and primary.call("ODD.AVOIDS") == 0, "it may write, and has three voters")
+    for server in others:
+        server.stop()
+    wait_until(lambda: primary.call("ODD.AVOIDS") == 1, "it may not write")
 
 
 def test_keys_are_counted_after_a_module_has_loaded_a_dump():

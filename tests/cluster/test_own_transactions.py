@@ -125,7 +125,8 @@ def test_a_no_touch_client_watches_in_a_slot_that_moves(cluster):
     script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, KEY]
     equal(client.pipeline([["MULTI"], script, ["EXEC"]])[-1], [2], "a confirmed script")
     move_key(NEIGHBOUR, source, target)
-    wait_until(lambda: str(client.ask("WATCH", NEIGHBOUR)).startswith("ASK"), "the replica has deleted the key too")
+    attempt = [["WATCH", NEIGHBOUR], ["MULTI"], ["INCR", NEIGHBOUR], ["EXEC"]]
+    wait_until(lambda: str(client.pipeline(attempt)[0]).startswith("ASK"), "WATCH is redirected")
 
 
 def test_a_script_without_keys_keeps_to_the_slot_of_its_transaction(cluster):

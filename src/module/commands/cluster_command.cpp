@@ -117,6 +117,8 @@ bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& que
   if (clients_.find(client_id) && api_.GetClientInfoById(&info, client_id) == api_ok) {
     caller.tls = (info.flags & client_flag_tls) != 0;
     caller.ipv6 = info.ipv6();
+  } else {
+    caller.tls = tells_modules_tls_ports && (flags & context_flag::script) == 0;
   }
 
   const core::CommandTicket ticket = next_ticket_++;

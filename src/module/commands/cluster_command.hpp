@@ -41,6 +41,8 @@ class ClusterCommands {
         ask_(std::move(ask)),
         gone_(std::move(gone)) {}
 
+  bool tells_modules_tls_ports = false;  // It follows tls-cluster, as in a native cluster.
+
   // `client_id`: whose command it is; inside of a transaction ctx's client is none of the server's users.
   // If `confirm` is given, a successful reply is held until the replicas have confirmed what the command wrote.
   using Confirm = std::function<Confirmations::Word()>;

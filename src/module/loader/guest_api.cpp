@@ -66,6 +66,32 @@ int client_info(ClientInfo* info, std::uint64_t id) {
   return guests().host->GetClientInfoById(info, id);
 }
 
+// The server cannot cancel a call that waits for keys. If its client has left, it ends at the next signal, and takes nothing.
+int reply_unless_abandoned(Ctx* ctx, String** arguments, int count) {
+  const BlockedClient* blocked = server().GetBlockedClientHandle(ctx);
+  const Guests::BlockedCall call = guests().blocked_calls.at(blocked);
+  const bool is_abandoned = server().GetInfoOfAnyClient(nullptr, call.client) != api_ok;
+  const int status = is_abandoned ? server().ReplyWithNull(ctx) : call.reply(ctx, arguments, count);
+  if (status == api_ok) guests().blocked_calls.erase(blocked);
+  return status;
+}
+
+BlockedClient* block_on_keys_with_flags(Ctx* ctx, CommandFunction reply, CommandFunction time_out,
+                                        FreeFunction release, long long timeout_ms, String** keys, int count,
+                                        void* data, int flags) {
+  const ClientInfo* client = reply != nullptr ? served_client() : nullptr;
+  BlockedClient* blocked =
+      server().BlockClientOnKeysWithFlags(ctx, client != nullptr ? reply_unless_abandoned : reply, time_out,
+                                          release, timeout_ms, keys, count, data, flags);
+  if (client != nullptr && blocked != nullptr) guests().blocked_calls[blocked] = {client->id, reply};
+  return blocked;
+}
+
+BlockedClient* block_on_keys(Ctx* ctx, CommandFunction reply, CommandFunction time_out, FreeFunction release,
+                             long long timeout_ms, String** keys, int count, void* data) {
+  return block_on_keys_with_flags(ctx, reply, time_out, release, timeout_ms, keys, count, data, 0);
+}
+
 // ---- in a cluster ----
 
 int context_flags_in_cluster(Ctx* ctx) { return context_flags(ctx) | context_flag::cluster; }
@@ -79,9 +105,11 @@ int create_command(Ctx* ctx, const char* name, CommandFunction function, const c
 
 const char* own_node_id() { return cluster().own_id(); }
 std::size_t cluster_size() { return cluster().size(); }
-// A native cluster pauses its clients during a planned failover, and that tells modules not to write.
+// A native cluster pauses its clients during a planned failover, and that tells modules not to write. Here a server may also be a
+// primary for a moment after it has lost that role.
 int avoid_replica_traffic() {
-  return static_cast<int>(server().writes_are_paused() || cluster().holds_writes());
+  const bool is_primary = (server().GetContextFlags(nullptr) & context_flag::primary) != 0;
+  return static_cast<int>(server().writes_are_paused() || (is_primary && !cluster().may_write()));
 }
 
 // The server's FreeClusterNodesList frees it.
@@ -183,6 +211,8 @@ void substitute(std::span<const Substitute> substitutes, std::string_view name, 
 int find_for_guest(const char* name, void* target) {
   static const Substitute always[] = {{"GetContextFlags", context_flags},
                                       {"GetClientId", client_id},
+                                      {"BlockClientOnKeys", block_on_keys},
+                                      {"BlockClientOnKeysWithFlags", block_on_keys_with_flags},
                                       {"GetClientInfoById", client_info},
                                       {"SetModuleAttribs", set_module_attributes},
                                       {"UpdateRuntimeArgs", update_runtime_arguments}};

@@ -33,7 +33,10 @@ class GuestCluster {
   std::size_t size() const { return size_; }
   std::vector<NodeId> nodes() const { return core_.known_nodes(); }
   std::optional<core::NodeSummary> summary_of(const NodeId& node, std::optional<bool> client_uses_ipv6) const;
-  bool holds_writes() const { return core_.routing().writes_held; }
+  bool may_write() const {
+    return core::decide_keyless_write(core_.routing(), runtime::instant_now(), false) ==
+           core::Decision::serve;
+  }
   // Without a target, it goes to all other nodes. Returns false if nothing was sent.
   bool send(const ModuleMessage& message, const std::optional<NodeId>& target);
 

@@ -157,6 +157,7 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(void*, Alloc, (std::size_t))                                                                             \
   X(int, PublishMessage, (Ctx*, String*, String*))                                                           \
   X(int, PublishMessageShard, (Ctx*, String*, String*))                                                      \
+  X(BlockedClient*, GetBlockedClientHandle, (Ctx*))                                                          \
   X(void, Free, (void*))                                                                                     \
   X(int, GetContextFlags, (Ctx*))                                                                            \
   X(int, GetServerVersion, ())                                                                               \

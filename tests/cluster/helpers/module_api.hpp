@@ -50,6 +50,9 @@ using Receiver = void (*)(Ctx*, const char*, std::uint8_t, const unsigned char*,
   X(int, SubscribeToKeyspaceEvents, (Ctx*, int, int (*)(Ctx*, int, const char*, String*)))                   \
   X(int, SubscribeToServerEvent, (Ctx*, ServerEvent, void (*)(Ctx*, ServerEvent, std::uint64_t, void*)))     \
   X(BlockedClient*, BlockClient, (Ctx*, CommandFunction, CommandFunction, void (*)(Ctx*, void*), long long)) \
+  X(BlockedClient*, BlockClientOnKeys,                                                                       \
+    (Ctx*, CommandFunction, CommandFunction, void*, long long, String**, int, void*))                        \
+  X(int, AvoidReplicaTraffic, ())                                                                            \
   X(int, UnblockClient, (BlockedClient*, void*))                                                             \
   X(void*, GetBlockedClientPrivateData, (Ctx*))                                                              \
   X(std::uint64_t, CreateTimer, (Ctx*, long long, void (*)(Ctx*, void*), void*))                             \

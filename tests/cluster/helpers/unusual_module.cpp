@@ -12,11 +12,15 @@
 //   ODD.THREAD ms word...        after that time, a thread calls the command and replies; "!" before it replicates the call
 //   ODD.CALL word...             calls the command at once
 //   ODD.SETLATE key value        writes only when ODD.RELEASE lets it reply
+//   ODD.POP key                  waits for an element of a list, and is not declared as blocking
+//   ODD.AVOIDS                   the result of AvoidReplicaTraffic
+//   ODD.SPAWN                    lists the descriptors of a program that it starts by system() in the file "descriptors"
 //   ODD.YIELD key ms             yields for that time, and then writes "done"
 //   ODD.BECOME user              logs the client in as that ACL user
 //   ODD.FORK                     starts a child that sends a cluster message; ODD.CHILDREN counts those that have ended well
 //   ODD.LOAD file                replaces the data set by that dump
 #include <chrono>
+#include <cstdlib>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -85,6 +89,21 @@ int set_late(Ctx* ctx, String**, int) {
   };
   unreleased.push_back(ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0));
   return 0;
+}
+
+int pop(Ctx* ctx, String** words, int) {
+  const auto reply = [](Ctx* later, String** own, int) {
+    return call_and_reply(later, {"!", "LPOP", text_of(own[1])});
+  };
+  ValkeyModule_BlockClientOnKeys(ctx, reply, nullptr, nullptr, 0, words + 1, 1, nullptr);
+  return 0;
+}
+
+int tell_avoids(Ctx* ctx, String**, int) {
+  return ValkeyModule_ReplyWithLongLong(ctx, ValkeyModule_AvoidReplicaTraffic());
+}
+int spawn(Ctx* ctx, String**, int) {
+  return ValkeyModule_ReplyWithLongLong(ctx, std::system("ls -l /proc/self/fd > descriptors"));
 }
 
 int release(Ctx* ctx, String**, int) {
@@ -193,13 +212,15 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
         ctx, string_changes, [](Ctx* own, int, const char*, String*) { return count_ranges(own); });
   ValkeyModule_CreateCommand(ctx, "odd.alone", tell_flags, "no-cluster", 0, 0, 0);
   ValkeyModule_CreateCommand(ctx, "odd.who", tell_client, "write", 1, 1, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.pop", pop, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.flags", tell_flags, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.setlate", set_late, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.yield", yield_and_set, "write", 1, 1, 1);
   const std::pair<const char*, CommandFunction> keyless[] = {
-      {"odd.thread", call_in_thread}, {"odd.call", call_now},    {"odd.release", release},
-      {"odd.become", become},         {"odd.fork", start_child}, {"odd.children", count_children},
-      {"odd.load", load_dump},        {"odd.try", try_to_set},   {"odd.ranges", tell_ranges}};
+      {"odd.thread", call_in_thread}, {"odd.call", call_now},      {"odd.release", release},
+      {"odd.become", become},         {"odd.fork", start_child},   {"odd.children", count_children},
+      {"odd.load", load_dump},        {"odd.avoids", tell_avoids}, {"odd.spawn", spawn},
+      {"odd.try", try_to_set},        {"odd.ranges", tell_ranges}};
   for (const auto& [name, function] : keyless) ValkeyModule_CreateCommand(ctx, name, function, "", 0, 0, 0);
   return 0;
 }
