@@ -84,7 +84,10 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
                [this](std::string_view key) { return held_.arrives(key); },
                [this] { return graceful_.state() == GracefulEnd::State::handing_over; },
                [this] { announce_script(); },
-               [this](core::Slot slot) { return listings_.all_keys(slot, runtime::instant_now()); }}),
+               [this](core::Slot slot) { return listings_.all_keys(slot, runtime::instant_now()); },
+               [this](core::Slot slot) {
+                 if (confirmations_.watches() && !situation_.native_replica) confirmations_.wrote(slot);
+               }}),
       run_as_(api, filter_, names_, commands_, clients_, waiting_, callbacks.late_reply),
       detached_(api, ctx, run_as_, waiting_, callbacks.run_due),
       transactions_(api, run_as_, detached_, filter_, access_, clients_, settings_),

@@ -6,7 +6,7 @@ import re
 import pytest
 
 from clusters import Cluster, survives_a_loss
-from expect import check, check_error, equal, wait_until
+from expect import MODULE, check, check_error, equal, wait_until
 from guest_modules import UNUSUAL, through_loader
 from harness import main
 from resp import RespError, slot_of
@@ -232,6 +232,30 @@ def test_a_confirmed_command_takes_nothing_after_its_client_has_left():
     wait_until(lambda: server.fields("INFO", "clients")["blocked_clients"] == "1", "one has left")
     server.call("RPUSH", HERE, "first", "second")
     equal([staying.read(), server.call("LRANGE", HERE, 0, -1)], ["first", ["second"]], "the reply and the list")
+
+
+@only_with_module
+def test_a_confirmed_command_does_not_write_on_a_former_primary():
+    cluster = old, _, new = two_shards(through_loader(UNUSUAL), {"swim.min-sync-replicas": 1})
+    wait_until(lambda: old.call("SET", HERE, "confirmed"), "a confirmed write")
+    client = old.connect()
+    client.send(["ODD.SETLATE", HERE, "late"])
+    wait_until(lambda: old.fields("INFO", "clients")["blocked_clients"] == "1", "it waits")
+    new.call("CLUSTER", "FAILOVER")
+    wait_until(lambda: old.role() == "slave", "the failover")
+    cluster.wait_ok()
+    equal(old.call("ODD.RELEASE"), 1, "the commands that end")
+    equal(old.connect().pipeline([["READONLY"], ["GET", HERE]])[-1], "confirmed", "the value at the replica")
+
+
+@only_with_module
+def test_a_confirmed_read_waits_for_a_write_that_raises_no_notification():
+    config = {"swim.min-sync-replicas": 1}
+    primary, _, replica = two_shards(MODULE.parent / "other_module.so", config)
+    wait_until(lambda: primary.call("SET", HERE, "old"), "a confirmed write")
+    replica.stop()
+    primary.connect().pipeline([["CLIENT", "CAPA", "unconfirmed-writes"], ["DOC.FILL", HERE, "z"]])
+    check_error(primary.connect(timeout_s=60).ask("GET", HERE), "UNCONFIRMED")
 
 
 @only_with_module

@@ -102,6 +102,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
 void Filter::on_command_of_module(const Call& call) {
   ClientState& client = call.client;
   client.rights_of = 0;
+  note_write_of_module(call.command, call.arguments);
   if (call.command.blocking) return;
   client.waiting_slot = router.slots_of(call.command, call.arguments).slot;
   client.waiting_writes = call.command.write || call.command.may_write || call.command.container;
@@ -139,6 +140,12 @@ void Filter::note_effects(const Command& command) {
   if (command.name.starts_with("acl") || command.special == Special::password) access.users_changed();
 }
 
+void Filter::note_write_of_module(const Command& command, const Arguments& arguments) {
+  const Command* part = command.container ? router.subcommand(command, arguments) : &command;
+  if (part == nullptr || !part->of_module || !part->write) return;
+  for (const String* key : router.keys_of(*part, arguments)) hooks.may_change(core::key_slot(api.text(key)));
+}
+
 void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments) {
   if (!command) return;
   if (command->special == Special::functions) router.functions_changed();
@@ -152,6 +159,7 @@ void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const 
     }
     if (is_stream(inner.client())) return on_trusted_call(arguments);
   }
+  if (command->of_module) note_write_of_module(*command, arguments);
   inner.on_command(*command, arguments);
 }
 

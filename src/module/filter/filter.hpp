@@ -43,6 +43,8 @@ class Filter {
     std::function<bool()> is_handing_over;  // before a shutdown, of which the server knows nothing yet
     std::function<void()> script_may_begin;
     std::function<std::vector<std::string>(core::Slot)> keys_of_slot;
+    std::function<void(core::Slot)>
+        may_change;  // Confirmed reads of this slot have to wait for the replicas.
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
@@ -99,6 +101,8 @@ class Filter {
   }
   // For a command that runs without passing the filter on its own, and may change what is cached about functions or users.
   void note_effects(const Command& command);
+  // A write of another module need not raise a notification.
+  void note_write_of_module(const Command& command, const Arguments& arguments);
   // Whether the server will run what concerns the connection itself. Asked before that is noted of a client; what else
   // the server has against commands it has not against these.
   Access::Verdict foresee(const Call& call);

@@ -66,7 +66,8 @@ int client_info(ClientInfo* info, std::uint64_t id) {
   return guests().host->GetClientInfoById(info, id);
 }
 
-// The server cannot cancel a call that waits for keys. If its client has left, it ends at the next signal, and takes nothing.
+// The server cannot cancel a call that a module has blocked. If its client has left, the module is not asked to reply, and so it
+// changes nothing.
 int reply_unless_abandoned(Ctx* ctx, String** arguments, int count) {
   const BlockedClient* blocked = server().GetBlockedClientHandle(ctx);
   const Guests::BlockedCall call = guests().blocked_calls.at(blocked);
@@ -76,15 +77,29 @@ int reply_unless_abandoned(Ctx* ctx, String** arguments, int count) {
   return status;
 }
 
+template <class Block>
+BlockedClient* block_with(CommandFunction reply, const Block& block) {
+  const ClientInfo* client = served_client();
+  if (client == nullptr || reply == nullptr) return block(reply);
+  BlockedClient* blocked = block(reply_unless_abandoned);
+  if (blocked != nullptr) guests().blocked_calls[blocked] = {client->id, reply};
+  return blocked;
+}
+
+BlockedClient* block_client(Ctx* ctx, CommandFunction reply, CommandFunction time_out, FreeFunction release,
+                            long long timeout_ms) {
+  return block_with(reply, [&](CommandFunction callback) {
+    return server().BlockClient(ctx, callback, time_out, release, timeout_ms);
+  });
+}
+
 BlockedClient* block_on_keys_with_flags(Ctx* ctx, CommandFunction reply, CommandFunction time_out,
                                         FreeFunction release, long long timeout_ms, String** keys, int count,
                                         void* data, int flags) {
-  const ClientInfo* client = reply != nullptr ? served_client() : nullptr;
-  BlockedClient* blocked =
-      server().BlockClientOnKeysWithFlags(ctx, client != nullptr ? reply_unless_abandoned : reply, time_out,
-                                          release, timeout_ms, keys, count, data, flags);
-  if (client != nullptr && blocked != nullptr) guests().blocked_calls[blocked] = {client->id, reply};
-  return blocked;
+  return block_with(reply, [&](CommandFunction callback) {
+    return server().BlockClientOnKeysWithFlags(ctx, callback, time_out, release, timeout_ms, keys, count,
+                                               data, flags);
+  });
 }
 
 BlockedClient* block_on_keys(Ctx* ctx, CommandFunction reply, CommandFunction time_out, FreeFunction release,
@@ -211,6 +226,7 @@ void substitute(std::span<const Substitute> substitutes, std::string_view name, 
 int find_for_guest(const char* name, void* target) {
   static const Substitute always[] = {{"GetContextFlags", context_flags},
                                       {"GetClientId", client_id},
+                                      {"BlockClient", block_client},
                                       {"BlockClientOnKeys", block_on_keys},
                                       {"BlockClientOnKeysWithFlags", block_on_keys_with_flags},
                                       {"GetClientInfoById", client_info},

@@ -48,7 +48,7 @@ struct Guests {
       nullptr;  // It is null in a set and in a native cluster, where guests get the server's own answers.
   std::atomic<bool> is_in_transaction = false;  // This module runs one, of which the server knows nothing.
   const std::thread::id main_thread = std::this_thread::get_id();
-  struct BlockedCall {  // This module runs a client's command, and a guest has it wait for keys.
+  struct BlockedCall {  // This module runs a client's command, and a guest has blocked it.
     std::uint64_t client = 0;
     CommandFunction reply = nullptr;
   };
