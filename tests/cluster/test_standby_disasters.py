@@ -125,7 +125,7 @@ def test_the_end_of_a_fence_outlasts_a_restart():
     (primary,) = standby = standby_of(source, 1)
     shut_down(source[0])
     promote_by_force(standby)
-    primary.call("SWIM.FOLLOW", "END")
+    wait_until(lambda: primary.call("SWIM.FOLLOW", "END"), "the takeover has finished its last step")
     primary.runs_longer_than(int(primary.fields("INFO", "server")["uptime_in_seconds"]) + 1, "its log has the end")
     shut_down(primary)
     del primary.config["swim.follow"]
