@@ -19,6 +19,7 @@ pytestmark = [pytest.mark.module_only("it starts native servers itself"), pytest
 GUEST = through_loader(SEARCH)
 DOCUMENTS = sorted(f"doc:{number}" for number in range(300))
 REDISEARCH = ROOT / "build/modules/usr/lib/redis/modules/redisearch.so"
+without_sanitizer = pytest.mark.no_sanitizer("it starts servers that do not preload the sanitizer's library")
 
 
 def two_shards(config=None, native=False):
@@ -129,6 +130,7 @@ def observe(cluster):
     return seen
 
 
+@without_sanitizer
 def test_the_cluster_api_gives_the_results_of_a_native_cluster():
     native = observe(two_shards(native=True))
     for what, result in observe(two_shards()).items():
@@ -154,6 +156,7 @@ def test_messages_arrive_whole_and_in_order_over_an_encrypted_bus():
 
 
 @pytest.mark.parametrize("order", ["loader first", "loader last"])
+@without_sanitizer
 def test_any_order_of_lines_survives_config_rewrite(order):
     guests = [GUEST, through_loader(UNUSUAL)]
     lines, config = (guests, {}) if order == "loader first" else ([], {"loadmodule": guests})
@@ -172,6 +175,7 @@ def test_any_order_of_lines_survives_config_rewrite(order):
         check(f"{SEARCH.name} changed" in (server.folder / "server.conf").read_text().replace('"', ""), "the new argument")
 
 
+@without_sanitizer
 def test_config_rewrite_keeps_an_order_that_works_without_the_module_command():
     without_module_command = {"rename-command": 'MODULE ""'}
     check_does_not_start(single(GUEST, config=without_module_command), "has to come before this one")
@@ -181,6 +185,7 @@ def test_config_rewrite_keeps_an_order_that_works_without_the_module_command():
     check_finds_cluster(server)
 
 
+@without_sanitizer
 def test_mistakes_end_the_start_with_their_cause():
     copy = shutil.copy(MODULE, new_folder())
     for line, reason in [
@@ -230,6 +235,7 @@ def test_modules_that_share_their_api_pointers_all_need_the_loader():
     check_finds_cluster(server)
 
 
+@without_sanitizer
 def test_the_line_also_works_in_a_set_and_in_a_native_cluster():
     in_set = single(GUEST, config={"swim.slots": "no"}).start()
     equal(in_set.call("FIND.CLUSTER"), ["standalone - no-slots"] * 2 + ["0"], "what it sees in a set")
