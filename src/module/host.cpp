@@ -150,7 +150,6 @@ bool Host::start_node(std::string& error) {
                          std::string(settings_.server().text("appendfilename")));
   security_.apply_keyring();
   core_.introduce(node_->node_id(), node_->shard_id());
-  guest_cluster_.refresh();
   orderly_end_.open(std::filesystem::path(settings.directory) / (settings.state_file + ".end"));
   loaded_from_ = settings_.dump_path();
   const bool append_only = settings_.server().yes("appendonly");

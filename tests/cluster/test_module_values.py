@@ -6,6 +6,7 @@ from clusters import Cluster
 from expect import MODULE, check, check_error, equal, wait_until
 from harness import main
 from resp import slot_of
+from test_migrate_slots import migrate, wait_ended
 
 pytestmark = [pytest.mark.module_only("it needs this module's migrations and confirmed writes"), pytest.mark.also_on("8")]
 
@@ -24,10 +25,9 @@ def start(*lines):
 
 
 def failure_of_migration(source, target):
-    source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(KEY), slot_of(KEY), "NODE", target.id())
-    wait_until(lambda: "failed" in str(source.call("CLUSTER", "GETSLOTMIGRATIONS")), "the migration fails")
+    failed = wait_ended(source, migrate(source, target, (slot_of(KEY), slot_of(KEY))), "failed")
     equal(source.call("EXISTS", KEY), 1, "the key stays at the source")
-    return str(source.call("CLUSTER", "GETSLOTMIGRATIONS"))
+    return failed["message"]
 
 
 def test_a_migration_fails_if_the_targets_module_refuses_a_value():

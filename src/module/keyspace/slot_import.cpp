@@ -107,15 +107,15 @@ std::string SlotImport::write(Ctx* ctx, const core::MovedKey& key) {
                                                 static_cast<long long>(key.expires_at_ms)));
     return error_of(reply, "PEXPIREAT");
   }
-  // RESTORE would only say that the payload is bad.
-  if (const auto type = module_type_in(*key.payload); !type.empty()) {
+  const Reply reply(api_, api_.CallReplicated(ctx, "RESTORE", "blbcc", key.name.data(), key.name.size(),
+                                              static_cast<long long>(key.expires_at_ms), key.payload->data(),
+                                              key.payload->size(), "REPLACE", "ABSTTL"));
+  // If the module is missing, RESTORE only says that the payload is bad.
+  if (const auto type = reply.failed() ? module_type_in(*key.payload) : ""; !type.empty()) {
     const Reply scan(api_, api_.Call(ctx, "SCAN", "Kccccc", "0", "COUNT", "1", "TYPE", type.c_str()));
     if (error_of(scan, "SCAN").starts_with("ERR unknown type name"))
       return "the module for the data type " + type + " is not loaded";
   }
-  const Reply reply(api_, api_.CallReplicated(ctx, "RESTORE", "blbcc", key.name.data(), key.name.size(),
-                                              static_cast<long long>(key.expires_at_ms), key.payload->data(),
-                                              key.payload->size(), "REPLACE", "ABSTTL"));
   return error_of(reply, "RESTORE");
 }
 
