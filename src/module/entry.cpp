@@ -128,7 +128,6 @@ void on_role(Ctx*, ServerEvent, std::uint64_t, void*) { host().role_changed(); }
 bool follow_keys_of_others(Ctx* ctx) {
   const Api& api = loaded->api;
   const bool others = host().read_modules();
-  host().confirmations().beside_others(others);
   host().listen_to_keys();
   return !others || api.SubscribeToServerEvent(ctx, event::key, on_key) == api_ok;
 }
@@ -223,6 +222,7 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
       on_command_result, on_notification, internal_reply};
   loaded->host = Host::start(api, api.GetDetachedThreadSafeContext(ctx), loaded->own, callbacks, error);
   if (!loaded->host) return false;
+  guests().meet_server(api, ctx);
   const bool has_commands = loaded->host->create_commands(ctx, order);
   if (has_commands) try_order(ctx);
   if (!has_commands || !subscribe(ctx)) {
@@ -235,7 +235,6 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
   if (api.RegisterClusterProvider) {
     host().log().notice("this server brings a Core of its own; this build uses the module's");
   }
-  guests().api = api;
   guests().host = &api;
   if (loaded->own.slots) guests().cluster = &host().guest_cluster();
   return true;

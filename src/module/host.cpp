@@ -87,11 +87,12 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
                [this](core::Slot slot) { return listings_.all_keys(slot, runtime::instant_now()); },
                [this](core::Slot slot) {
                  if (confirmations_.watches() && !situation_.native_replica) confirmations_.wrote(slot);
-               }}),
+               },
+               [this](const std::string& module) { return core_.module_missing_at_replica({module}); }}),
       run_as_(api, filter_, names_, commands_, clients_, waiting_, callbacks.late_reply),
       detached_(api, ctx, run_as_, waiting_, callbacks.run_due),
       transactions_(api, run_as_, detached_, filter_, access_, clients_, settings_),
-      confirmations_(api, ctx, own, engine_, core_, waiting_),
+      confirmations_(api, ctx, own, engine_, core_, waiting_, situation_),
       held_(api, filter_, run_as_, detached_, transactions_, clients_, waiting_, confirmations_, core_),
       blocking_(api, run_as_, filter_, clients_, waiting_, access_, confirmations_, callbacks.call_unblocked),
       cluster_(

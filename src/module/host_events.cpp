@@ -11,6 +11,7 @@
 #include "module/config/tls_settings.hpp"
 #include "module/filter/command_catalogue.hpp"
 #include "module/host.hpp"
+#include "module/loader/guest_api.hpp"
 #include "module/loader/loader.hpp"
 #include "module/replication/dump_header.hpp"
 #include "module/replication/own_server.hpp"
@@ -159,6 +160,7 @@ bool Host::read_modules() {
   }
   const bool has_others = !modules.empty();
   situation_.beside_others |= has_others;
+  if (has_others) give_client_functions_to_all();
   settings_.set_modules(std::move(modules));
   settings_wanted_ = true;
   return has_others;

@@ -13,7 +13,7 @@ namespace vswim::module {
 void Host::listen_to_keys() {
   int wanted = notify::expired | notify::evicted;
   if (policy_.counts_keys_by_slot) wanted |= notify::removals | notify::new_key | notify::loaded;
-  if (confirmations_.watches() || confirmations_.is_beside_others() || keys_.exports.active() ||
+  if (confirmations_.watches() || situation_.beside_others || keys_.exports.active() ||
       fence_.replies_leave_at_once() || (policy_.routes_by_slot && filter_.is_paused()))
     wanted |= notify::removals | notify::values;
   situation_.deaf = policy_.has_all_databases && notifications_select(api_);

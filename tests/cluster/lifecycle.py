@@ -4,9 +4,10 @@
 A seed draws a script (lifecycle_script.py) and a server version. lifecycle_oracle.py says which losses of data are findings.
 Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, an outage after
 SWIM.STATUS has said that any server may fail, a status that stays OK beside an impaired replica, a failover during a permitted
-script, a primary that cannot save and does not hand over, a search module that misses keys or nodes, and a slot that stays
-unserved although every server is back with its disk. If a disk was lost, the commands that SWIM.STATUS prints have to end the
-outage. The timing of real servers never repeats, so a script may not fail every time.
+script, a primary that cannot save and does not hand over, a search module that misses keys or nodes, a module's command that
+takes data after its client has left, and a slot that stays unserved although every server is back with its disk. If a disk was lost,
+the commands that SWIM.STATUS prints have to end the outage. The timing of real servers never repeats, so a script may not fail
+every time.
 """
 import argparse
 import contextlib
@@ -44,11 +45,22 @@ class Jobs(Subject):
     ADD = "return redis.call('SADD', KEYS[1], ARGV[1])"
     LOOK = "#!lua\nreturn redis.call('SMEMBERS', KEYS[1])"  # It is declared to write, so that only a primary runs it.
 
-    def __init__(self, slot):
+    def __init__(self, slot, has_modules):
         super().__init__("lifecycle", slot)
-        self.added, self.draining = 0, False
+        self.added, self.draining, self.has_modules = 0, False, has_modules
+        self.mailbox = f"{self.key}:mailbox"  # Clients wait for it in another module, and leave.
+
+    def abandon_a_wait(self, worker):
+        with contextlib.suppress(OSError, RespError, KeyError):
+            address = worker.owner[self.slot]
+            client = worker.connection(address)
+            client.send([worker.rng.choice(("ODD.POP", "ODD.BPOP")), self.mailbox])
+            client.answers_within(worker.rng.choice((0, 0.01, 0.1)))
+            worker.drop(address)
 
     def step(self, worker):
+        if self.has_modules and worker.rng.random() < 0.05:
+            self.abandon_a_wait(worker)
         look = self.do(worker, "look", None, ["EVAL", self.LOOK, 1, self.key], result=lambda replies: set(map(int, replies[0])))
         if look.outcome != DONE:
             return
@@ -61,8 +73,8 @@ class Jobs(Subject):
             transaction = [["MULTI"], add, ["EXEC"]]
             scripted = [["MULTI"], ["EVAL", self.ADD, 1, self.key, self.added], ["EXEC"]]
             aborted = [*scripted[:2], ["NOSUCH"], ["EXEC"]]
-            commands = worker.rng.choice([[add], [add], transaction, [["WATCH", self.key], *transaction], scripted, aborted])
-            self.do(worker, "add", self.added, *commands)
+            forms = [[add], [add], transaction, [["WATCH", self.key], *transaction], scripted, aborted]
+            self.do(worker, "add", self.added, *worker.rng.choice(forms + [[["ODD.SOON", *add]]] * 3 * self.has_modules))
 
     def looks_since(self, moment):
         return [look for look in done(self.operations, "look") if look.sent > moment]
@@ -71,8 +83,8 @@ class Jobs(Subject):
 class Clients:
     """One client for each subject."""
 
-    def __init__(self):
-        self.subjects = [Jobs(slot) for slot in SLOTS]
+    def __init__(self, has_modules):
+        self.subjects = [Jobs(slot, has_modules) for slot in SLOTS]
         self.workers = [Worker(slot, [], None, random.Random(slot), "as set") for slot in SLOTS]
         self.crowds = [Crowd([subject], [worker]) for subject, worker in zip(self.subjects, self.workers)]
 
@@ -127,7 +139,7 @@ def is_formed(operator):
 
 class Run:
     def __init__(self, script, version):
-        self.script, self.clients, self.findings, self.events = script, Clients(), [], []
+        self.script, self.clients, self.findings, self.events = script, Clients(script.deployment.search == "yes"), [], []
         self.keys = [subject.key for subject in self.clients.subjects]
         self.operator = Operator(script, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))
 
@@ -205,6 +217,13 @@ class Run:
                 told = [attempt(server, command) for command in ("FIND.SEARCH", "FIND.CLUSTER")]
                 return self.findings.append(Finding("incomplete_search", f"{server} has {told}", []))
 
+    def expect_no_abandoned_waits(self):
+        """The clients have stopped, so nobody may take what is put into a mailbox."""
+        for mailbox in (subject.mailbox for subject in self.clients.subjects):
+            for server in self.operator.running():
+                if attempt(server, "RPUSH", mailbox, "mail") == 1 and attempt(server, "LLEN", mailbox) == 0:
+                    self.findings.append(Finding("abandoned_wait", f"{mailbox} was emptied at {server}", []))
+
     def perform_if_ok(self, name, *arguments):
         """Returns whether the action was performed and survived."""
         if not happens(lambda: self.status().startswith("OK"), OK_LIMIT_S):
@@ -253,6 +272,7 @@ class Run:
                 crowd.stop()
         if served and self.script.deployment.search == "yes":
             self.expect_complete_searches()
+            self.expect_no_abandoned_waits()
         if not served and not self.operator.lost_a_disk:
             self.findings.append(Finding("outage", f"a slot is not served after {RECOVERY_LIMIT_S} s:\n{self.status()}", []))
         elif not served and not any(self.follow_advice() for _ in range(REMEDIES_MAX)):

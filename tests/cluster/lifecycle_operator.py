@@ -7,7 +7,7 @@ import signal
 import time
 
 from expect import wait_until
-from guest_modules import SEARCH, through_loader
+from guest_modules import SEARCH, UNUSUAL, through_loader
 from history import now
 from lifecycle_addresses import Announcements
 from lifecycle_copies import DATA_FILES
@@ -97,7 +97,10 @@ class Operator:
         server = Server(self.folder, name, config=config, version=self.version, native=False)
         server.inside = UNPRIVILEGED if os.getuid() == 0 else []
         if self.deployment.search == "yes":
-            (server.modules if number % 2 else server.config.setdefault("loadmodule", [])).append(through_loader(SEARCH))
+            lines = server.modules if number % 2 else server.config.setdefault("loadmodule", [])
+            shares_api = self.version == "8.0"  # Then all modules need the loader, or none may use it.
+            lines += [through_loader(SEARCH), through_loader(UNUSUAL) if shares_api else UNUSUAL]
+            server.config["swim.migratable-modules"] = '"search odd"'
         self.announcements.configure(server, number)
         self.disks.attach(server)
         self.servers.append(server)

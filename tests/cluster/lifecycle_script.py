@@ -11,7 +11,8 @@ The first line may also have these settings:
   seeds=first              all servers name only the first one (the arbiter, if there is one); also `last`; the default is `all`
   seeds=data               they name all servers but the arbiter
   announce=replica-port    each server has a replica-announce-port of its own; ANNOUNCED lists the other kinds
-  search=yes               the loader loads a search module, before this module on every second server
+  search=yes               there are two other modules, before this one on every second server: a search module with the loader,
+                           and one whose commands block, without the loader if the server allows that
 """
 import dataclasses
 import random

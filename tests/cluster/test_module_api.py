@@ -16,6 +16,7 @@ pytestmark = pytest.mark.also_on("8")
 
 HERE, ELSEWHERE = "{b}key", "{a}key"  # keys of the first and of the second server
 only_with_module = pytest.mark.module_only("it needs confirmed writes, or the loader")
+with_and_without_loader = pytest.mark.parametrize("line", [through_loader(UNUSUAL), UNUSUAL], ids=["loader", "direct"])
 
 
 def two_shards(line=UNUSUAL, config=None):
@@ -23,6 +24,10 @@ def two_shards(line=UNUSUAL, config=None):
     servers = Cluster(3, config={"loadmodule": line} | (config or {})).start()
     servers.create_small(servers[:2], [(servers[2], servers[0])])
     return servers
+
+
+def wait_for_blocked_clients(server, count):
+    wait_until(lambda: server.fields("INFO", "clients")["blocked_clients"] == str(count), f"{count} clients are blocked")
 
 
 @pytest.mark.smoke
@@ -84,9 +89,14 @@ def test_a_callback_can_ask_for_the_slots_during_replication_and_while_the_role_
 
 
 @only_with_module
-def test_the_loader_tells_a_module_of_the_cluster_and_of_a_confirmed_transaction():
-    first = two_shards(through_loader(UNUSUAL), {"swim.min-sync-replicas": 1})[0]
-    check_error(first.ask("ODD.ALONE"), "ERR unknown command")
+def test_the_loader_refuses_a_command_that_is_declared_as_no_cluster():
+    check_error(Cluster(1, config={"loadmodule": through_loader(UNUSUAL)}).start()[0].ask("ODD.ALONE"), "ERR unknown command")
+
+
+@only_with_module
+@with_and_without_loader
+def test_a_module_sees_the_client_and_the_transaction_of_a_confirmed_command(line):
+    first = two_shards(line, {"swim.min-sync-replicas": 1})[0]
     in_multi = 1 << 1 | 1 << 21  # MULTI and DENY_BLOCKING
     equal(wait_until(lambda: first.call("ODD.FLAGS", HERE), "a confirmed write") & in_multi, 0, "outside of a transaction")
     equal(first.connect().pipeline([["MULTI"], ["ODD.FLAGS", HERE], ["EXEC"]])[-1][0] & in_multi, in_multi, "inside of one")
@@ -94,17 +104,50 @@ def test_the_loader_tells_a_module_of_the_cluster_and_of_a_confirmed_transaction
         equal(*first.connect().pipeline([*before, ["ODD.WHO", HERE], ["CLIENT", "ID"]])[-2:], "the id of its client")
 
 
+def test_a_command_does_not_wait_for_keys_in_a_transaction(runner_config):
+    client = two_shards(config=runner_config)[0].connect(timeout_s=30)
+    waits = [["MULTI"], ["ODD.POP", HERE], ["ODD.BPOP", HERE], ["RPUSH", HERE, "stays"], ["EXEC"]]
+    *refusals, length = client.pipeline(waits)[-1]
+    equal([str(refusal) for refusal in refusals], ["ERR Blocking module command called from transaction"] * 2, "the replies")
+    equal([length, client.call("LLEN", HERE)], [1, 1], "the length of the list")
+
+
 @pytest.mark.module_only("natively, only a client that waits for keys is redirected")
-@pytest.mark.parametrize("confirmations", [0, 1])
-def test_a_client_that_waits_in_an_undeclared_way_is_disconnected_when_its_slot_leaves(confirmations):
+@pytest.mark.parametrize("confirmations, command", [(0, "ODD.SETLATE"), (1, "ODD.SETLATE"), (1, "ODD.BPOP")])
+def test_a_client_that_cannot_be_redirected_is_disconnected_when_its_slot_leaves(confirmations, command):
     source, target, _ = two_shards(config={"swim.migratable-modules": "odd", "swim.min-sync-replicas": confirmations})
     client = source.connect(timeout_s=60)
     wait_until(lambda: client.call("DEL", HERE) == 0, "it serves")
-    client.send(["ODD.SETLATE", HERE, "late"])
-    wait_until(lambda: source.fields("INFO", "clients")["blocked_clients"] == "1", "it waits")
+    client.send([command, HERE, "late"])
+    wait_for_blocked_clients(source, 1)
     source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(HERE), slot_of(HERE), "NODE", target.id())
     with pytest.raises(ConnectionError):
         client.read()
+
+
+@pytest.mark.module_only("a native cluster moves no slots beside this module")
+def test_a_client_of_a_declared_blocking_command_disconnects_or_is_redirected():
+    source, target, _ = two_shards(config={"swim.migratable-modules": "odd"})
+    leaving, staying = source.connect(), source.connect(timeout_s=60)
+    for client in leaving, staying:
+        client.send(["ODD.BPOP", HERE])
+    wait_for_blocked_clients(source, 2)
+    leaving.close()
+    wait_for_blocked_clients(source, 1)
+    source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(HERE), slot_of(HERE), "NODE", target.id())
+    equal(str(staying.read()), f"MOVED {slot_of(HERE)} {target.host}:{target.port}", "the reply to the blocked client")
+
+
+def test_a_client_may_leave_a_blocking_command_that_a_pause_had_put_off():
+    server = two_shards()[0]
+    client = server.connect()
+    server.call("CLIENT", "PAUSE", 60_000, "WRITE")
+    client.send(["ODD.BPOP", HERE])
+    wait_for_blocked_clients(server, 1)
+    server.call("CLIENT", "UNPAUSE")
+    wait_until(lambda: server.fields("INFO", "clients")["total_blocking_keys"] != "0", "it waits for its key")
+    client.close()
+    wait_until(lambda: server.fields("INFO", "clients")["total_blocking_keys"] == "0", "the wait has ended")
 
 
 @only_with_module
@@ -221,26 +264,29 @@ def test_a_program_that_a_module_starts_does_not_keep_the_bus_port():
 
 
 @only_with_module
-def test_a_confirmed_command_takes_nothing_after_its_client_has_left():
-    server = two_shards(through_loader(UNUSUAL), {"swim.min-sync-replicas": 1})[0]
+@with_and_without_loader
+@pytest.mark.parametrize("command", ["ODD.POP", "ODD.BPOP"])
+def test_a_confirmed_command_takes_nothing_after_its_client_has_left(line, command):
+    server = two_shards(line, {"swim.min-sync-replicas": 1})[0]
     wait_until(lambda: server.call("DEL", HERE) == 0, "a confirmed write")
     leaving, staying = server.connect(), server.connect(timeout_s=30)
     for count, client in enumerate((leaving, staying), 1):
-        client.send(["ODD.POP", HERE])
-        wait_until(lambda: server.fields("INFO", "clients")["blocked_clients"] == str(count), "it waits")
+        client.send([command, HERE])
+        wait_for_blocked_clients(server, count)
     leaving.close()
-    wait_until(lambda: server.fields("INFO", "clients")["blocked_clients"] == "1", "one has left")
+    wait_for_blocked_clients(server, 1)
     server.call("RPUSH", HERE, "first", "second")
     equal([staying.read(), server.call("LRANGE", HERE, 0, -1)], ["first", ["second"]], "the reply and the list")
 
 
 @only_with_module
-def test_a_confirmed_command_does_not_write_on_a_former_primary():
-    cluster = old, _, new = two_shards(through_loader(UNUSUAL), {"swim.min-sync-replicas": 1})
+@with_and_without_loader
+def test_a_confirmed_command_does_not_write_on_a_former_primary(line):
+    cluster = old, _, new = two_shards(line, {"swim.min-sync-replicas": 1})
     wait_until(lambda: old.call("SET", HERE, "confirmed"), "a confirmed write")
     client = old.connect()
     client.send(["ODD.SETLATE", HERE, "late"])
-    wait_until(lambda: old.fields("INFO", "clients")["blocked_clients"] == "1", "it waits")
+    wait_for_blocked_clients(old, 1)
     new.call("CLUSTER", "FAILOVER")
     wait_until(lambda: old.role() == "slave", "the failover")
     cluster.wait_ok()

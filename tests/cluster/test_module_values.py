@@ -30,6 +30,18 @@ def failure_of_migration(source, target):
     return failed["message"]
 
 
+def test_a_key_moves_only_to_a_server_that_knows_its_type():
+    source, target, _ = start(TYPED, None, None)
+    check("data type doc-Type1 is not loaded" in failure_of_migration(source, target), "the reason")
+    equal(target.call("DBSIZE"), 0, "keys at the target")
+
+
+def test_a_key_keeps_its_type_when_it_moves():
+    source, target, _ = start(TYPED, TYPED, TYPED)
+    wait_ended(source, migrate(source, target, (slot_of(KEY), slot_of(KEY))))
+    equal(wait_until(lambda: target.call("TYPE", KEY), "the slot is served"), "doc-Type1", "the key's type")
+
+
 def test_a_migration_fails_if_the_targets_module_refuses_a_value():
     cluster = start(TYPED, REFUSING, REFUSING)
     check("Bad data format" in failure_of_migration(*cluster[:2]), "the reason")
@@ -49,6 +61,8 @@ def test_a_write_is_not_confirmed_by_a_replica_that_lacks_its_module():
     wait_until(lambda: client.call("SET", "{a}first", 1), "a confirmed write of a built-in type")
     check_error(client.ask("DOC.NEW", "{a}value"), "NOREPLICAS the module 'typed' is not loaded on the replica")
     check_error(client.pipeline([["MULTI"], ["DOC.NEW", "{a}value"], ["EXEC"]])[-1], "EXECABORT")
+    check_error(client.ask("EVAL", "return redis.call('DOC.NEW', KEYS[1])", 1, "{a}value"), "NOREPLICAS the module 'typed'")
+    equal(client.call("EXISTS", "{a}value"), 0, "nothing was written")
 
 
 def test_a_script_that_waits_for_replicas_does_not_restore_such_a_value():

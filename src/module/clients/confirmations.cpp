@@ -37,7 +37,8 @@ Confirmations::Word Confirmations::await(std::uint64_t client) {
 bool Confirmations::lets_through(core::Slot slot, bool write) const {
   constexpr int holds_replies = 0x00090000;  // 9.0
   if (may_be_lost(slot)) return false;
-  return !write || (api_.GetServerVersion() >= holds_replies && !beside_others_ && enough());
+  // The server lets only one module hold a reply, and another one may want to.
+  return !write || (api_.GetServerVersion() >= holds_replies && !situation_.beside_others && enough());
 }
 
 void Confirmations::hold_reply(Ctx* ctx) {

@@ -15,6 +15,7 @@
 #include "core/core.hpp"
 #include "module/clients/waiting_clients.hpp"
 #include "module/config/arguments.hpp"
+#include "module/filter/router.hpp"
 #include "module/replication/engine.hpp"
 #include "module/server_api/api.hpp"
 
@@ -32,8 +33,14 @@ class Confirmations {
       "NOREPLICAS Not enough good replicas to write: swim.min-sync-replicas of this shard's are not in sync";
 
   Confirmations(const Api& api, Ctx* ctx, const OwnSettings& own, Engine& engine, core::Core& core,
-                WaitingClients& waiting)
-      : api_(api), ctx_(ctx), own_(own), engine_(engine), core_(core), waiting_(waiting) {}
+                WaitingClients& waiting, const Situation& situation)
+      : api_(api),
+        ctx_(ctx),
+        own_(own),
+        engine_(engine),
+        core_(core),
+        waiting_(waiting),
+        situation_(situation) {}
 
   // What this client's command did in this turn is to be confirmed. The client is woken when the word is there.
   Word await(std::uint64_t client);
@@ -44,9 +51,6 @@ class Confirmations {
   void begin();
   // Called from the notification of a write that was let through.
   void hold_reply(Ctx* ctx);
-  // Of all modules the server lets only one hold a reply, and others may want to.
-  void beside_others(bool others) { beside_others_ = others; }
-  bool is_beside_others() const { return beside_others_; }
   // Whether somebody may want to know which slots were written.
   bool watches() const { return watches_; }
   void wrote(core::Slot slot);
@@ -112,6 +116,7 @@ class Confirmations {
   Engine& engine_;
   core::Core& core_;
   WaitingClients& waiting_;
+  const Situation& situation_;
   std::deque<Turn> turns_;  // not confirmed yet
   std::vector<std::shared_ptr<Waiting>> waits_;
   std::uint64_t lasts_ = 0, confirmed_ = 0;  // of the stream: no failover loses it; by enough replicas
@@ -120,7 +125,7 @@ class Confirmations {
   std::vector<std::uint64_t> written_ = std::vector<std::uint64_t>(core::slot_count);
   std::optional<std::uint64_t> had_{};
   std::vector<core::Slot> wrote_now_;  // since the last look: `not_sent`
-  bool watches_ = false, answered_ = false, beside_others_ = false;
+  bool watches_ = false, answered_ = false;
   Instant next_question_{};
   core::ConfirmationFigures figures_;
 };

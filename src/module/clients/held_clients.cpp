@@ -165,23 +165,17 @@ bool HeldClients::reads_what_lasts(Held& held) const {
          lasts(filter_.router.slots_of(*command, {api_, nullptr, count, words.data()}).slot);
 }
 
-// A replica skips the commands of a module that it lacks, and acknowledges them all the same.
 std::string HeldClients::why_unconfirmable(const Held& held) {
   if (lacks_replicas(held)) return Confirmations::refused_text;
-  std::vector<std::string> modules;
-  const auto note_module = [&](const Command* command) {
-    if (command == nullptr || !command->of_module) return;
-    const auto found = filter_.situation.module_of_write.find(command->name);
-    if (found != filter_.situation.module_of_write.end()) modules.push_back(found->second);
+  const auto refusal_of = [&](const Command* command) {
+    return command != nullptr && command->of_module ? filter_.why_unconfirmable(*command) : "";
   };
   const auto& words = held.words.list;
-  if (words.empty()) {
-    for (const auto& entry : filter_.queues.of(held.client).commands) note_module(entry.command);
-  } else {
-    note_module(run_as_.find(words.data(), static_cast<int>(words.size())));
+  if (!words.empty()) return refusal_of(run_as_.find(words.data(), static_cast<int>(words.size())));
+  for (const auto& entry : filter_.queues.of(held.client).commands) {
+    if (std::string refusal = refusal_of(entry.command); !refusal.empty()) return refusal;
   }
-  const std::string missing = modules.empty() ? "" : core_.module_missing_at_replica(modules);
-  return missing.empty() ? "" : "NOREPLICAS " + missing;
+  return "";
 }
 
 bool HeldClients::lacks_replicas(const Held& held) {

@@ -153,8 +153,7 @@ Answer RunAs::execute(Ctx* ctx, String** arguments, int count, const PartOfTrans
     const std::int32_t slot = filter_.router.slots_of(*command, words).slot;
     filter_.inner.script_begins(*command, words, slot != KeySlots::no_slot ? slot : part.slot);
   }
-  if (command && !command->plain) filter_.note_effects(*command);
-  if (command && command->of_module) filter_.note_write_of_module(*command, words);
+  if (command) filter_.note_effects(*command, words);
   Format format;
   format.add(serves_nobody(ctx) ? "v!E" : "v!EC").add(protocol());
   if (named && filter_.router.is_answered_here(*named, words)) {

@@ -6,7 +6,7 @@
 #include <set>
 #include <utility>
 
-#include "module/loader/guests.hpp"
+#include "module/loader/client_api.hpp"
 #include "module/server_api/brief_setting.hpp"
 #include "module/server_api/client_list.hpp"
 
@@ -335,9 +335,8 @@ Transactions::Outcome Transactions::run(Ctx* ctx, CommandQueue& queue, const Com
     return {{api_, changed_acl_text(denial.error())}};
   }
   const bool scripts = command && command->script;
-  guests().is_in_transaction.store(true, std::memory_order_relaxed);
+  const TransactionScope transaction;
   Answer answer = run_as_.execute(ctx, words, count, {command && !scripts, admitted && !scripts, queue.slot});
-  guests().is_in_transaction.store(false, std::memory_order_relaxed);
   if (special == Special::readonly || special == Special::readwrite) {
     state = clients_.find(client);
     if (state && answer.error().empty())

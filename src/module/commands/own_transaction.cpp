@@ -97,15 +97,12 @@ std::string why_module_cannot_run(const Filter& filter, const Command& command, 
   bool forks = name == "bgsave" || name == "bgrewriteaof";
   for (int i = 2; name == "config|set" && i < arguments.count; i += 2)
     forks |= arguments.has(i, "appendonly");
-  const bool blocks =
-      command.of_module && command.blocking;  // The server would crash, since it does not see the MULTI.
-  if (!forks && !blocks && !selects && !may_end_connection && !belongs_to_connection(name)) return {};
+  if (!forks && !selects && !may_end_connection && !belongs_to_connection(name)) return {};
   std::string shown = command.name;
   std::ranges::replace(shown, '|', ' ');
   return "ERR '" + shown +
-         (forks    ? "' would save a part of this transaction: send it after EXEC"
-          : blocks ? "' may block, and cannot be part of this transaction"
-                   : "' concerns the connection and is not run inside of a transaction");
+         (forks ? "' would save a part of this transaction: send it after EXEC"
+                : "' concerns the connection and is not run inside of a transaction");
 }
 
 void begin_own_transaction(Filter& filter, const Call& call) {

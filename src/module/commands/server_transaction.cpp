@@ -102,10 +102,8 @@ void let_server_run(Filter& filter, const ClientState& client, CommandQueue& que
   filter.inner.let_through(queue.needs_ownership ? now : Instant{});
   if (queue.needs_ownership) filter.fence.served(filter.table);
   for (const auto& entry : queue.commands) {
-    if (entry.command == nullptr) continue;
-    if (!entry.command->plain) filter.note_effects(*entry.command);
-    if (entry.command->of_module)
-      filter.note_write_of_module(*entry.command, queue.arguments_of(filter.api, entry));
+    if (entry.command != nullptr && (!entry.command->plain || entry.command->of_module))
+      filter.note_effects(*entry.command, queue.arguments_of(filter.api, entry));
   }
 }
 

@@ -103,7 +103,6 @@ void Filter::on_command_of_module(const Call& call) {
   ClientState& client = call.client;
   client.rights_of = 0;
   note_write_of_module(call.command, call.arguments);
-  if (call.command.blocking) return;
   client.waiting_slot = router.slots_of(call.command, call.arguments).slot;
   client.waiting_writes = call.command.write || call.command.may_write || call.command.container;
   client.is_in_module = somebody_may_wait = true;
@@ -135,15 +134,34 @@ Access::Verdict Filter::foresee(const Call& call) {
   return access.of(call.client, words_.data(), call.arguments.count);
 }
 
-void Filter::note_effects(const Command& command) {
+void Filter::note_effects(const Command& command, const Arguments& arguments) {
+  if (command.of_module) return note_write_of_module(command, arguments);
+  if (command.plain) return;
   if (command.name.starts_with("function")) router.functions_changed();
   if (command.name.starts_with("acl") || command.special == Special::password) access.users_changed();
 }
 
+// A write of another module need not raise a notification.
 void Filter::note_write_of_module(const Command& command, const Arguments& arguments) {
   const Command* part = command.container ? router.subcommand(command, arguments) : &command;
   if (part == nullptr || !part->of_module || !part->write) return;
   for (const String* key : router.keys_of(*part, arguments)) hooks.may_change(core::key_slot(api.text(key)));
+}
+
+std::string Filter::why_unconfirmable(const Command& command) const {
+  const auto found = situation.module_of_write.find(command.name);
+  const std::string missing =
+      found == situation.module_of_write.end() ? "" : hooks.missing_at_replica(found->second);
+  return missing.empty() ? "" : "NOREPLICAS " + missing;
+}
+
+bool Filter::refuses_unconfirmable(const Command& command, const Arguments& arguments) {
+  const ClientState* client = clients_.find(inner.running_client());
+  const Command* part = command.container ? router.subcommand(command, arguments) : &command;
+  const std::string refusal =
+      client != nullptr && part != nullptr && confirms(*client) ? why_unconfirmable(*part) : "";
+  if (!refusal.empty()) inner.refuse(arguments, refusal);
+  return !refusal.empty();
 }
 
 void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments) {
@@ -159,6 +177,7 @@ void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const 
     }
     if (is_stream(inner.client())) return on_trusted_call(arguments);
   }
+  if (command->of_module && refuses_unconfirmable(*command, arguments)) return;
   if (command->of_module) note_write_of_module(*command, arguments);
   inner.on_command(*command, arguments);
 }
@@ -445,21 +464,15 @@ bool Filter::is_refused_now(const Call& call) {
 
 // True: it waits in this module's hands. Few do, and the server serves what is there already.
 bool Filter::on_blocking(const Call& call, std::int32_t slot, bool held) {
-  if (!asks_to_wait(call.command, call.arguments)) return false;
+  // The server crashes if a call that another module has blocked is aborted, so such a command is held like one that does not block.
+  if (!asks_to_wait(call.command, call.arguments) || (held && call.command.of_module)) return false;
   const bool can_look = api.key_lookup == KeyLookup::open && call.command.special != Special::stream_read;
-  // The server crashes if a call that another module has blocked is aborted, so such a command can only wait in the server.
-  if (held && call.command.of_module) {
-    replacement.refuse(call, confirms(call.client)
-                                 ? "ERR a blocking command of another module cannot wait for replicas: send "
-                                   "CLIENT CAPA unconfirmed-writes first, and WAIT after it"
-                                 : Router::held_text);
-    return true;
-  }
   if (!held && (call.command.of_module || !hooks.may_wait_here(call.client) ||
                 (can_look && router.finds_a_key(call.command, call.arguments)))) {
     call.client.waiting_slot = slot;
     somebody_may_wait = true;
     call.client.waiting_writes = call.command.write;
+    call.client.is_in_module = false;  // It waits for keys, so it can be redirected.
     return false;
   }
   replacement.order(call, Order::wait, checks_of_late(call.command, call.command.checks));

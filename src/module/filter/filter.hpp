@@ -45,6 +45,8 @@ class Filter {
     std::function<std::vector<std::string>(core::Slot)> keys_of_slot;
     std::function<void(core::Slot)>
         may_change;  // Confirmed reads of this slot have to wait for the replicas.
+    std::function<std::string(const std::string& module)>
+        missing_at_replica;  // Returns a sentence, or nothing.
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
@@ -99,10 +101,11 @@ class Filter {
   bool must_run_transaction(const ClientState& client, bool has_watch_or_caching) const {
     return confirms(client) || (has_watch_or_caching && api.key_lookup == KeyLookup::approximate);
   }
-  // For a command that runs without passing the filter on its own, and may change what is cached about functions or users.
-  void note_effects(const Command& command);
-  // A write of another module need not raise a notification.
-  void note_write_of_module(const Command& command, const Arguments& arguments);
+  // For a command that runs without passing the filter on its own. It may change what is cached about functions or users, or write
+  // without a notification.
+  void note_effects(const Command& command, const Arguments& arguments);
+  // A replica skips the commands of a module that it lacks, and acknowledges them all the same. Returns an error, or nothing.
+  std::string why_unconfirmable(const Command& command) const;
   // Whether the server will run what concerns the connection itself. Asked before that is noted of a client; what else
   // the server has against commands it has not against these.
   Access::Verdict foresee(const Call& call);
@@ -162,6 +165,8 @@ class Filter {
   // commands and other clients' (the server serves some while a script is slow) are judged as ever.
   void on_command_during_call(FilterCtx* filter);
   void on_command_of_module(const Call& call);
+  void note_write_of_module(const Command& command, const Arguments& arguments);
+  bool refuses_unconfirmable(const Command& command, const Arguments& arguments);
   void on_trusted_call(const Arguments& arguments);
   void on_own_name(const Arguments& arguments, ClientState* client);
   // ---- filter_in_set.cpp ----

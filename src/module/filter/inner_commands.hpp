@@ -27,6 +27,7 @@ class InnerCommands {
         replacement_(replacement) {}
 
   void on_command(const Command& command, const Arguments& arguments);
+  void refuse(const Arguments& arguments, const std::string& text);
 
   // The outermost command: whose it is, ...
   void outermost(std::uint64_t client, bool asking, bool readonly) {
@@ -45,6 +46,8 @@ class InnerCommands {
   void transaction_begins(std::int32_t slot, bool several_slots);
   // Of the last script that ran: the one slot of its commands, if it had to keep to one.
   std::int32_t script_slot() const { return single_slot_ ? slot_ : ClientState::no_slot; }
+  // Whose command or script is running. It is zero unless that needs the lease.
+  std::uint64_t running_client() const { return outer().let_through != Instant{} ? outer().client : 0; }
   // Else nobody's command is the primary's, or a call of another module.
   bool user_script_runs() const;
   // What other modules do now is part of no command.
@@ -62,7 +65,6 @@ class InnerCommands {
   const Outermost& outer() const { return user_script_runs() ? of_script_ : current_; }
   void in_set(const Command& command, const Arguments& arguments);
   bool is_of_script() const;
-  void refuse(const Arguments& arguments, const std::string& text);
   bool user_may(const Arguments& arguments);
   std::string error_text(const Command& command, core::Slot slot) const;
 

@@ -1,23 +1,18 @@
 #include "module/loader/guest_api.hpp"
 
-#include <algorithm>
-#include <cstring>
-#include <span>
+#include <string>
 
-#include "base/text.hpp"
-#include "module/loader/guest_cluster.hpp"
+#include "module/loader/client_api.hpp"
+#include "module/loader/cluster_api.hpp"
+#include "module/loader/guests.hpp"
+#include "module/loader/libraries.hpp"
 #include "module/server_api/addresses.hpp"
 
 namespace vswim::module {
 
 namespace {
 
-constexpr std::size_t id_length = GuestCluster::id_length;
-
 const Api& server() { return guests().api; }
-GuestCluster& cluster() { return *guests().cluster; }
-
-// ---- for all guests ----
 
 // The guest that is being loaded is the last one.
 void set_module_attributes(Ctx* ctx, const char* name, int version, int version_of_api) {
@@ -40,182 +35,7 @@ int update_runtime_arguments(Ctx* ctx, String** arguments, int count) {
   return server().UpdateRuntimeArgs(ctx, all.data(), static_cast<int>(all.size()));
 }
 
-// valkey-search delays the reply to a write unless it is told of a transaction or a script, and does not ask whether it may.
-int context_flags(Ctx* ctx) {
-  const int flags = server().GetContextFlags(ctx);
-  const bool cannot_wait = (flags & context_flag::deny_blocking) != 0 &&
-                           (flags & (context_flag::replicated | context_flag::loading)) == 0;
-  if (guests().is_in_transaction) return flags | context_flag::multi | context_flag::deny_blocking;
-  return flags | (cannot_wait ? context_flag::multi : 0);
-}
-
-const ClientInfo* served_client() {
-  return guests().host != nullptr && std::this_thread::get_id() == guests().main_thread
-             ? guests().host->served_client
-             : nullptr;
-}
-
-// If this module runs a client's command, the server knows only of a call.
-unsigned long long client_id(Ctx* ctx) {
-  return served_client() != nullptr ? served_client()->id : server().GetClientId(ctx);
-}
-
-int client_info(ClientInfo* info, std::uint64_t id) {
-  if (served_client() == nullptr || info == nullptr || info->version != 1)
-    return server().GetInfoOfAnyClient(info, id);
-  return guests().host->GetClientInfoById(info, id);
-}
-
-// The server cannot cancel a call that a module has blocked. If its client has left, the module is not asked to reply, and so it
-// changes nothing.
-int reply_unless_abandoned(Ctx* ctx, String** arguments, int count) {
-  const BlockedClient* blocked = server().GetBlockedClientHandle(ctx);
-  const Guests::BlockedCall call = guests().blocked_calls.at(blocked);
-  const bool is_abandoned = server().GetInfoOfAnyClient(nullptr, call.client) != api_ok;
-  const int status = is_abandoned ? server().ReplyWithNull(ctx) : call.reply(ctx, arguments, count);
-  if (status == api_ok) guests().blocked_calls.erase(blocked);
-  return status;
-}
-
-template <class Block>
-BlockedClient* block_with(CommandFunction reply, const Block& block) {
-  const ClientInfo* client = served_client();
-  if (client == nullptr || reply == nullptr) return block(reply);
-  BlockedClient* blocked = block(reply_unless_abandoned);
-  if (blocked != nullptr) guests().blocked_calls[blocked] = {client->id, reply};
-  return blocked;
-}
-
-BlockedClient* block_client(Ctx* ctx, CommandFunction reply, CommandFunction time_out, FreeFunction release,
-                            long long timeout_ms) {
-  return block_with(reply, [&](CommandFunction callback) {
-    return server().BlockClient(ctx, callback, time_out, release, timeout_ms);
-  });
-}
-
-BlockedClient* block_on_keys_with_flags(Ctx* ctx, CommandFunction reply, CommandFunction time_out,
-                                        FreeFunction release, long long timeout_ms, String** keys, int count,
-                                        void* data, int flags) {
-  return block_with(reply, [&](CommandFunction callback) {
-    return server().BlockClientOnKeysWithFlags(ctx, callback, time_out, release, timeout_ms, keys, count,
-                                               data, flags);
-  });
-}
-
-BlockedClient* block_on_keys(Ctx* ctx, CommandFunction reply, CommandFunction time_out, FreeFunction release,
-                             long long timeout_ms, String** keys, int count, void* data) {
-  return block_on_keys_with_flags(ctx, reply, time_out, release, timeout_ms, keys, count, data, 0);
-}
-
-// ---- in a cluster ----
-
-int context_flags_in_cluster(Ctx* ctx) { return context_flags(ctx) | context_flag::cluster; }
-
-int create_command(Ctx* ctx, const char* name, CommandFunction function, const char* flags, int first,
-                   int last, int step) {
-  const auto forbids_cluster = [](std::string_view flag) { return equal_ignoring_case(flag, "no-cluster"); };
-  if (flags != nullptr && std::ranges::any_of(split_words(flags), forbids_cluster)) return api_err;
-  return server().CreateCommand(ctx, name, function, flags, first, last, step);
-}
-
-const char* own_node_id() { return cluster().own_id(); }
-std::size_t cluster_size() { return cluster().size(); }
-// A native cluster pauses its clients during a planned failover, and that tells modules not to write. Here a server may also be a
-// primary for a moment after it has lost that role.
-int avoid_replica_traffic() {
-  const bool is_primary = (server().GetContextFlags(nullptr) & context_flag::primary) != 0;
-  return static_cast<int>(server().writes_are_paused() || (is_primary && !cluster().may_write()));
-}
-
-// The server's FreeClusterNodesList frees it.
-char** list_nodes(Ctx*, std::size_t* count) {
-  const auto nodes = cluster().nodes();
-  auto** list = static_cast<char**>(server().Alloc((nodes.size() + 1) * sizeof(char*)));
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
-    list[i] = static_cast<char*>(server().Alloc(id_length + 1));
-    std::memcpy(list[i], nodes[i].hex().c_str(), id_length + 1);
-  }
-  list[nodes.size()] = nullptr;
-  *count = nodes.size();
-  return list;
-}
-
-// An id need not end with a zero byte.
-std::optional<NodeId> parse_node_id(const char* id) { return NodeId::parse({id, strnlen(id, id_length)}); }
-
-int flags_of(const core::NodeSummary& node, bool is_self) {
-  constexpr int myself = 1 << 0, primary = 1 << 1, replica = 1 << 2, pfail = 1 << 3, fail = 1 << 4,
-                no_failover = 1 << 5;
-  return (is_self ? myself : 0) | (node.is_primary ? primary : replica) |
-         (node.health == contract::Health::pfail ? pfail : 0) |
-         (node.health == contract::Health::fail ? fail : 0) | (node.no_failover ? no_failover : 0);
-}
-
-int describe_node(const char* id, std::optional<bool> client_uses_ipv6, char* ip, char* primary, int* port,
-                  int* flags) {
-  const auto parsed = parse_node_id(id);
-  const auto node = parsed ? cluster().summary_of(*parsed, client_uses_ipv6) : std::nullopt;
-  if (!node) return api_err;
-  // Nothing may be written past the end of the text, because valkey-search passes a shorter buffer than the API asks for.
-  if (ip != nullptr) ip[node->ip.copy(ip, sizeof(ClientInfo::address) - 1)] = '\0';
-  if (primary != nullptr)
-    (node->primary ? node->primary->hex() : std::string(id_length, '\0')).copy(primary, id_length);
-  if (port != nullptr) *port = node->port;
-  if (flags != nullptr) *flags = flags_of(*node, parsed == parse_node_id(cluster().own_id()));
-  return api_ok;
-}
-
-int node_info(Ctx*, const char* id, char* ip, char* primary, int* port, int* flags) {
-  return describe_node(id, std::nullopt, ip, primary, port, flags);
-}
-
-int node_info_for_client(Ctx*, std::uint64_t client, const char* id, char* ip, char* primary, int* port,
-                         int* flags) {
-  ClientInfo info;
-  if (client_info(&info, client) != api_ok) return api_err;
-  return describe_node(id, info.ipv6(), ip, primary, port, flags);
-}
-
-void register_receiver(Ctx* ctx, std::uint8_t type, MessageReceiver receiver) {
-  Guest* guest = guests().of(ctx);
-  if (guest == nullptr) return;
-  guest->receivers.erase(type);
-  if (receiver != nullptr) guest->receivers.emplace(type, receiver);
-}
-
-// A forked child has no node thread, and a lock of the mailbox may be held forever there.
-bool can_send() { return (server().GetContextFlags(nullptr) & context_flag::is_child) == 0; }
-
-int send_message(Ctx* ctx, const char* target, std::uint8_t type, const char* payload, std::uint32_t size) {
-  const Guest* guest = guests().of(ctx);
-  const auto node = target != nullptr ? parse_node_id(target) : std::nullopt;
-  if (guest == nullptr || (target != nullptr && !node) || !can_send()) return api_err;
-  return cluster().send({guest->name, type, size > 0 ? std::string(payload, size) : ""}, node) ? api_ok
-                                                                                               : api_err;
-}
-
-template <bool shard>
-int publish_message(Ctx* ctx, String* channel, String* message) {
-  if (can_send()) cluster().relay_publication(server().text(channel), server().text(message), shard);
-  return (shard ? server().PublishMessageShard : server().PublishMessage)(ctx, channel, message);
-}
-
-void set_cluster_flags(Ctx* ctx, std::uint64_t flags) {
-  Guest* guest = guests().of(ctx);
-  if (guest == nullptr || flags == 0) return;
-  guest->sets_cluster_flags = true;
-  server().Log(ctx, "warning", "valkey-swim ignores SetClusterFlags: failover and redirection stay on");
-}
-
-struct Substitute {
-  template <class Function>
-  Substitute(std::string_view its_name, Function* its_function)
-      : name(its_name), function(reinterpret_cast<void*>(its_function)) {}
-  std::string_view name;
-  void* function;
-};
-
-void substitute(std::span<const Substitute> substitutes, std::string_view name, void* target) {
+void substitute(Substitutes substitutes, std::string_view name, void* target) {
   for (const Substitute& candidate : substitutes) {
     if (candidate.name == name) *static_cast<void**>(target) = candidate.function;
   }
@@ -224,39 +44,24 @@ void substitute(std::span<const Substitute> substitutes, std::string_view name, 
 }  // namespace
 
 int find_for_guest(const char* name, void* target) {
-  static const Substitute always[] = {{"GetContextFlags", context_flags},
-                                      {"GetClientId", client_id},
-                                      {"BlockClient", block_client},
-                                      {"BlockClientOnKeys", block_on_keys},
-                                      {"BlockClientOnKeysWithFlags", block_on_keys_with_flags},
-                                      {"GetClientInfoById", client_info},
-                                      {"SetModuleAttribs", set_module_attributes},
-                                      {"UpdateRuntimeArgs", update_runtime_arguments}};
-  static const Substitute in_cluster[] = {
-      {"GetContextFlags", context_flags_in_cluster},
-      {"CreateCommand", create_command},
-      {"GetMyClusterID", own_node_id},
-      {"GetClusterSize", cluster_size},
-      {"GetClusterNodesList", list_nodes},
-      {"GetClusterNodeInfo", node_info},
-      {"GetClusterNodeInfoForClient", node_info_for_client},
-      {"RegisterClusterMessageReceiver", register_receiver},
-      {"SendClusterMessage", send_message},
-      {"PublishMessage", publish_message<false>},
-      {"PublishMessageShard", publish_message<true>},
-      {"AvoidReplicaTraffic", avoid_replica_traffic},
-      {"SetClusterFlags", set_cluster_flags},
-  };
+  static const Substitute loading_functions[] = {{"SetModuleAttribs", set_module_attributes},
+                                                 {"UpdateRuntimeArgs", update_runtime_arguments}};
   if (guests().find_in_server(name, target) != api_ok) return api_err;
   std::string_view unprefixed = name;  // It begins with ValkeyModule_ or RedisModule_.
   unprefixed.remove_prefix(unprefixed.find('_') + 1);
-  substitute(always, unprefixed, target);
-  if (guests().find_cluster()) substitute(in_cluster, unprefixed, target);
+  substitute(loading_functions, unprefixed, target);
+  substitute(client_functions(), unprefixed, target);
+  if (guests().find_cluster()) substitute(cluster_functions(), unprefixed, target);
   return api_ok;
 }
 
-bool reports_cluster(const void* function) {
-  return function == reinterpret_cast<void*>(context_flags_in_cluster);
+void give_client_functions_to_all() {
+  for (const Substitute& candidate : client_functions()) {
+    const std::string name = "ValkeyModule_" + std::string(candidate.name);
+    void* original = nullptr;
+    if (guests().find_in_server(name.c_str(), static_cast<void*>(&original)) == api_ok)
+      replace_api_pointers(server(), name, original, candidate.function);
+  }
 }
 
 }  // namespace vswim::module

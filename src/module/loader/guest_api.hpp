@@ -1,12 +1,11 @@
-// The module API as guests get it. A module looks up every function by its name, so the loader can give it other functions than the
-// server's. They behave as those of a native cluster do.
+// How other modules come by this module's substitutes for functions of the module API.
 #pragma once
 
 namespace vswim::module {
 
-// It takes the place of the server's GetApi.
+// A module looks up every function by its name in OnLoad. For a guest, this takes the place of the server's GetApi.
 int find_for_guest(const char* name, void* target);
-// Whether this is the GetContextFlags that reports a cluster.
-bool reports_cluster(const void* function);
+// A module that was loaded without the loader has looked its functions up already, so its pointers to them are replaced.
+void give_client_functions_to_all();
 
 }  // namespace vswim::module

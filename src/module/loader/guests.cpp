@@ -6,6 +6,12 @@
 
 namespace vswim::module {
 
+void Guests::meet_server(const Api& its_api, Ctx* on_load) {
+  if (find_in_server != nullptr) return;
+  api = its_api;
+  find_in_server = find_function_of(on_load);
+}
+
 Guest* Guests::of(const Ctx* ctx) {
   if (all.empty() || ctx == nullptr || module_address(ctx) == nullptr) return nullptr;
   const auto found = std::ranges::find(all, module_address(ctx), &Guest::module);

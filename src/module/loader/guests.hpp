@@ -1,7 +1,6 @@
 // The modules that the loader has loaded, called guests. The functions that they call carry no context of ours, so this is global.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <list>
@@ -23,6 +22,9 @@ using FindFunction = int (*)(const char* name, void* target);
 using MessageReceiver = void (*)(Ctx*, const char* sender, std::uint8_t type, const unsigned char* payload,
                                  std::uint32_t size);
 
+// The first field of OnLoad's context is the function by which a module looks up all others.
+inline FindFunction& find_function_of(Ctx* ctx) { return *reinterpret_cast<FindFunction*>(ctx); }
+
 struct Guest {
   std::vector<std::string> arguments;  // of loadmodule: the keyword, the guest's path, and its own arguments
   void* library = nullptr;
@@ -37,6 +39,7 @@ struct Guest {
 };
 
 struct Guests {
+  void meet_server(const Api& its_api, Ctx* on_load);
   Guest* of(const Ctx* ctx);
   Guest* named(std::string_view name);
   bool find_cluster() const { return cluster != nullptr; }
@@ -46,13 +49,7 @@ struct Guests {
   const Api* host = nullptr;  // It is null unless this library is also loaded as the module itself.
   GuestCluster* cluster =
       nullptr;  // It is null in a set and in a native cluster, where guests get the server's own answers.
-  std::atomic<bool> is_in_transaction = false;  // This module runs one, of which the server knows nothing.
   const std::thread::id main_thread = std::this_thread::get_id();
-  struct BlockedCall {  // This module runs a client's command, and a guest has blocked it.
-    std::uint64_t client = 0;
-    CommandFunction reply = nullptr;
-  };
-  std::map<const BlockedClient*, BlockedCall> blocked_calls;
   std::list<Guest> all;
   std::vector<void*> unused_libraries;  // They are closed once the server has forgotten their functions.
 };

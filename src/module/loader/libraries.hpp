@@ -21,4 +21,7 @@ void* entry_point(void* library, const std::string& name);
 void* const* shared_api_pointer(const Api& api);
 bool uses_shared_api(const Api& api, void* library);
 
+// Makes all other modules call `substitute` instead of `original`, which is the server's function with this name.
+void replace_api_pointers(const Api& api, const std::string& name, const void* original, void* substitute);
+
 }  // namespace vswim::module

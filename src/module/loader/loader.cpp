@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/text.hpp"
+#include "module/loader/cluster_api.hpp"
 #include "module/loader/guest_api.hpp"
 #include "module/loader/guest_cluster.hpp"
 #include "module/loader/libraries.hpp"
@@ -81,13 +82,12 @@ bool call_on_unload(const Guest& guest, Ctx* ctx) {
   return on_unload == nullptr || on_unload(ctx) != api_err;
 }
 
-// The first field of OnLoad's context is the function by which a module looks up all others.
 std::string start(const Api& api, Ctx* ctx, Guest& guest, std::span<String*> arguments) {
   const auto on_load = reinterpret_cast<CommandFunction>(entry_point(guest.library, "OnLoad"));
   if (on_load == nullptr) return "it is not a module, since it has no OnLoad function";
   if (std::string conflict = find_conflict(api, ctx, guest.library); !conflict.empty()) return conflict;
-  auto& find = *reinterpret_cast<FindFunction*>(ctx);
-  guests().find_in_server = std::exchange(find, find_for_guest);
+  FindFunction& find = find_function_of(ctx);
+  find = find_for_guest;
   const int status = on_load(ctx, arguments.data(), static_cast<int>(arguments.size()));
   find = guests().find_in_server;
   if (status == api_err) return "its initialization failed";
@@ -142,7 +142,7 @@ bool load_guest(const Api& api, Ctx* ctx, std::span<String*> arguments) {
     api.Log(ctx, "warning", "valkey-swim: 'load' has to be followed by the path of another module");
     return false;
   }
-  if (guests().api.Log == nullptr) guests().api = api;
+  guests().meet_server(api, ctx);
   const std::string error = try_to_load(guests().api, ctx, arguments);
   if (!error.empty())
     api.Log(ctx, "warning", "valkey-swim cannot load %s: %s", std::string(api.text(arguments[1])).c_str(),

@@ -27,6 +27,7 @@ using Receiver = void (*)(Ctx*, const char*, std::uint8_t, const unsigned char*,
   X(int, UpdateRuntimeArgs, (Ctx*, String**, int))                                                           \
   X(int, GetContextFlags, (Ctx*))                                                                            \
   X(unsigned long long, GetClientId, (Ctx*))                                                                 \
+  X(int, GetClientInfoById, (void*, std::uint64_t))                                                          \
   X(const char*, StringPtrLen, (const String*, std::size_t*))                                                \
   X(String*, CreateString, (Ctx*, const char*, std::size_t))                                                 \
   X(void, FreeString, (Ctx*, String*))                                                                       \

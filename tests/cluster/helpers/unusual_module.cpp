@@ -13,12 +13,15 @@
 //   ODD.CALL word...             calls the command at once
 //   ODD.SETLATE key value        writes only when ODD.RELEASE lets it reply
 //   ODD.POP key                  waits for an element of a list, and is not declared as blocking
+//   ODD.BPOP key                 the same, but it is declared as blocking
+//   ODD.SOON command key word... blocks for a few milliseconds, and calls the command only when it replies
 //   ODD.AVOIDS                   the result of AvoidReplicaTraffic
 //   ODD.SPAWN                    lists the descriptors of a program that it starts by system() in the file "descriptors"
 //   ODD.YIELD key ms             yields for that time, and then writes "done"
 //   ODD.BECOME user              logs the client in as that ACL user
 //   ODD.FORK                     starts a child that sends a cluster message; ODD.CHILDREN counts those that have ended well
 //   ODD.LOAD file                replaces the data set by that dump
+#include <array>
 #include <chrono>
 #include <cstdlib>
 #include <thread>
@@ -99,6 +102,22 @@ int pop(Ctx* ctx, String** words, int) {
   return 0;
 }
 
+void unblock(Ctx*, void* client) { ValkeyModule_UnblockClient(static_cast<BlockedClient*>(client), nullptr); }
+
+int call_soon(Ctx* ctx, String**, int) {
+  const auto reply = [](Ctx* later, String** words, int count) {
+    const auto rest = static_cast<std::size_t>(count - 2);
+    CallReply* result = ValkeyModule_Call(later, text_of(words[1]).c_str(), "!v", words + 2, rest);
+    if (result == nullptr) return ValkeyModule_ReplyWithError(later, "TRYAGAIN the call was refused");
+    ValkeyModule_ReplyWithCallReply(later, result);
+    ValkeyModule_FreeCallReply(result);
+    return 0;
+  };
+  constexpr long long delay_ms = 10;
+  ValkeyModule_CreateTimer(ctx, delay_ms, unblock, ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0));
+  return 0;
+}
+
 int tell_avoids(Ctx* ctx, String**, int) {
   return ValkeyModule_ReplyWithLongLong(ctx, ValkeyModule_AvoidReplicaTraffic());
 }
@@ -155,9 +174,6 @@ void add_prefix(FilterCtx* filter) {
 int delay_reply(Ctx* ctx, int, const char*, String*) {
   constexpr int in_multi_script_or_replication = 3 | 1 << 12;
   if ((ValkeyModule_GetContextFlags(ctx) & in_multi_script_or_replication) != 0) return 0;
-  const auto unblock = [](Ctx*, void* client) {
-    ValkeyModule_UnblockClient(static_cast<BlockedClient*>(client), nullptr);
-  };
   if (BlockedClient* client = ValkeyModule_BlockClient(ctx, nullptr, nullptr, nullptr, 0))
     ValkeyModule_CreateTimer(ctx, 1, unblock, client);
   return 0;
@@ -169,8 +185,11 @@ int tell_flags(Ctx* ctx, String**, int) {
 
 int tell_client(Ctx* ctx, String**, int) {
   const auto id = ValkeyModule_GetClientId(ctx);
-  const int status = ValkeyModule_GetClusterNodeInfoForClient(ctx, id, ValkeyModule_GetMyClusterID(), nullptr,
-                                                              nullptr, nullptr, nullptr);
+  const char* node = ValkeyModule_GetMyClusterID();
+  std::array<std::uint64_t, 16> info{1};  // The first field is its version.
+  const int status = node != nullptr ? ValkeyModule_GetClusterNodeInfoForClient(ctx, id, node, nullptr,
+                                                                                nullptr, nullptr, nullptr)
+                                     : ValkeyModule_GetClientInfoById(info.data(), id);
   return ValkeyModule_ReplyWithLongLong(ctx, status == 0 ? static_cast<long long>(id) : 0);
 }
 
@@ -213,6 +232,8 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   ValkeyModule_CreateCommand(ctx, "odd.alone", tell_flags, "no-cluster", 0, 0, 0);
   ValkeyModule_CreateCommand(ctx, "odd.who", tell_client, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.pop", pop, "write", 1, 1, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.bpop", pop, "write blocking", 1, 1, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.soon", call_soon, "write", 2, 2, 1);
   ValkeyModule_CreateCommand(ctx, "odd.flags", tell_flags, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.setlate", set_late, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.yield", yield_and_set, "write", 1, 1, 1);
