@@ -100,7 +100,7 @@ class Operator:
             lines = server.modules if number % 2 else server.config.setdefault("loadmodule", [])
             shares_api = self.version == "8.0"  # Then all modules need the loader, or none may use it.
             lines += [through_loader(SEARCH), through_loader(UNUSUAL) if shares_api else UNUSUAL]
-            server.config["swim.migratable-modules"] = '"search odd"'
+            server.config["swim.migratable-modules"] = "search,odd"
         self.announcements.configure(server, number)
         self.disks.attach(server)
         self.servers.append(server)
