@@ -277,8 +277,7 @@ void Host::feed_core(Instant now) {
 void Host::report_engine(Instant now) {
   report_wanted_ = false;
   core::EngineReport report = engine_.report(now);
-  report.uses_other_databases =
-      keys_.has_foreign_database && !policy_.has_all_databases && !other_databases(api_, ctx_).empty();
+  report.uses_other_databases = has_unservable_keys();
   if (report.is_replica && report.refusal.empty() && settings_.replication_login_fails())
     report.refusal = "NOAUTH";
   report.rejected_writes =

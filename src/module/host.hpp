@@ -164,6 +164,7 @@ class Host {
   void slots_changed();
   void announce_script();
   void count_anew();
+  bool has_unservable_keys() const;
   void arm(Instant now);
 
   const Api& api_;

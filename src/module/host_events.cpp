@@ -127,7 +127,7 @@ void Host::loading_changed(std::uint64_t what) {
   if (what == event::loading_failed && policy_.counts_keys_by_slot) keys_.counters.recount(api_, ctx_);
   if (!starting_load_) return;
   starting_load_ = false;
-  if (keys_.has_foreign_database) {
+  if (has_unservable_keys()) {
     log_.warning(
         "the data set has keys in databases above 0, which a cluster cannot serve: move them to database 0 "
         "with cluster-enabled no and without this module, then start again; or set swim.slots no. Exiting.");

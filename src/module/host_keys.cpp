@@ -25,6 +25,11 @@ void Host::listen_to_keys() {
                "the server does not tell of keys");
 }
 
+// A cluster serves only database 0. A key that was once in another one may have been moved or deleted since.
+bool Host::has_unservable_keys() const {
+  return keys_.has_foreign_database && !policy_.has_all_databases && !other_databases(api_, ctx_).empty();
+}
+
 void Host::announce_script() {
   if (node_) node_->submit(contract::Pulse{situation_.script_silence});
 }

@@ -71,6 +71,16 @@ def test_an_arbiter_that_is_no_seed_does_not_stand_in_for_one():
     equal(data_set.start().primary(), with_data, "the first primary")
 
 
+def test_a_former_set_starts_from_a_file_that_once_had_keys_in_another_database():
+    primary = DataSet(1, 1, {"appendonly": "yes"}).start().primary()
+    primary.connect().pipeline([["SELECT", 3], ["SET", "key", "moved"], ["MOVE", "key", 0]])
+    primary.call("CLUSTER", "ENABLE")
+    primary.terminate()
+    primary.wait_exit()
+    primary.start()
+    equal(wait_until(lambda: primary.call("GET", "key"), "it serves again", 60), "moved", "the value")
+
+
 def test_one_command_forms_it_and_one_makes_it_a_cluster():
     data_set = DataSet(arbiters=0, config={"swim.seeds": '""'})
     one, other = [server.start() for server in data_set.servers]
