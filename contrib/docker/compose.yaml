@@ -25,8 +25,9 @@ x-server: &server
   networks:
     default: {aliases: [valkey]}
   healthcheck:
-    test: [CMD, valkey-cli, -e, PING]
+    test: [CMD, valkey-cli, -e, SWIM.READY]
     interval: 5s
+    start_period: 1m
 
 services:
   valkey-0:

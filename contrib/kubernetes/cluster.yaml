@@ -46,8 +46,6 @@ spec:
   replicas: 6
   # All start at once: after an outage a pod may need one with a higher number.
   podManagementPolicy: Parallel
-  # Of a rolling update, for each pod: its replica is in sync, and votes that moved are back.
-  minReadySeconds: 20
   selector:
     matchLabels: {app: valkey}
   template:
@@ -59,7 +57,13 @@ spec:
       # A primary hands over (2 s, or 10 s more while its replica is behind), after it has written what preStop waits for. The last
       # one of a shard moves its data to other shards first: give it the time that your data takes.
       terminationGracePeriodSeconds: 120
-      securityContext: {runAsUser: 999, runAsGroup: 999, fsGroup: 999}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        runAsGroup: 999
+        fsGroup: 999
+        seccompProfile: {type: RuntimeDefault}
+      automountServiceAccountToken: false
       affinity:
         podAntiAffinity:
           # With fewer than three machines one of them has most voters of a shard.
@@ -77,7 +81,18 @@ spec:
             - /etc/valkey/valkey.conf
             - --cluster-announce-hostname
             - $(POD_NAME).valkey.$(NAMESPACE).svc
+            # The servers of a shard are placed on different nodes.
+            - --availability-zone
+            - $(NODE_NAME)
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
           env:
+            - name: NODE_NAME
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            # If valkey.conf sets a password, put it into this Secret too. The probe and the preStop hook log in with it.
+            - name: REDISCLI_AUTH
+              valueFrom: {secretKeyRef: {name: valkey-secret, key: password, optional: true}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE
@@ -86,10 +101,10 @@ spec:
             - {name: valkey, containerPort: 6379}
             - {name: bus-tcp, containerPort: 16379}
             - {name: bus-udp, containerPort: 16379, protocol: UDP}
-          # Whether the server answers, not whether the cluster is whole: that needs the other pods. There is no liveness
-          # probe: a server that hangs is replaced by its replica, and one that loads its data must not be killed.
+          # A rollout waits until this pod could take over from its primary. There is no liveness probe: a server that hangs
+          # is replaced by its replica, and one that loads its data must not be killed.
           readinessProbe:
-            exec: {command: [valkey-cli, -e, PING]}
+            exec: {command: [valkey-cli, -e, SWIM.READY]}
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:

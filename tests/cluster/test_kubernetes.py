@@ -85,7 +85,7 @@ def update(pods):
     """`kubectl rollout restart`: one after the other, the last one first, each told to end once."""
     for server in reversed(list(pods)):
         pods.wait_on_disk()  # what preStop waits for
-        wait_until(lambda: all(map(survives_a_loss, pods)), "minReadySeconds were enough", LIMIT_S)
+        wait_until(lambda: all(pod.call("SWIM.READY") == "OK" for pod in pods), "all pods are ready", LIMIT_S)
         server.terminate()
         equal(server.wait_exit(LIMIT_S), 0, f"exit code of {server}")
         pods.move(server)

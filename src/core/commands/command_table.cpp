@@ -16,7 +16,7 @@ struct Entry {
   Command command;
 };
 
-constexpr std::array<Entry, 39> entries = {{
+constexpr std::array<Entry, 40> entries = {{
     {"addslots", -3, Command::addslots},
     {"addslotsrange", -4, Command::addslotsrange},
     {"bumpepoch", 2, Command::bumpepoch},
@@ -45,6 +45,7 @@ constexpr std::array<Entry, 39> entries = {{
     {"myid", 2, Command::myid},
     {"myshardid", 2, Command::myshardid},
     {"nodes", 2, Command::nodes},
+    {"ready", 2, Command::ready},
     {"replicas", 3, Command::replicas},
     {"replicate", -3, Command::replicate},
     {"reset", -2, Command::reset},
@@ -122,6 +123,8 @@ constexpr std::string_view help_lines[] = {
     "NODES",
     "    The cluster as this node sees it, a line for each node:",
     "    <id> <ip:port@bus-port[,hostname]> <flags> <primary> <pings> <pongs> <epoch> <link> <slot> ...",
+    "READY",
+    "    Reply OK if a rollout may move on from this server to the next one.",
     "REPLICAS <node-id>",
     "    The replicas of a primary.",
     "REPLICATE (<node-id>|NO ONE)",

@@ -46,6 +46,7 @@ enum class Command : std::uint8_t {
   slots,
   status,
   events,
+  ready,
   follow,
   enable,
   disable,

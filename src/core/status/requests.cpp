@@ -1,9 +1,11 @@
 #include "core/status/requests.hpp"
 
 #include <iterator>
+#include <limits>
 
 #include "base/text.hpp"
 #include "core/status/gather.hpp"
+#include "core/status/readiness.hpp"
 
 namespace vswim::core::status {
 
@@ -48,7 +50,7 @@ Reply events_reply(const std::deque<Event>& all, std::size_t count, bool wants_j
 
 // A round without a number has asked nobody.
 void Requests::reply(const Queue& queue, const Round& round) {
-  if (queue.is_for_events) {
+  if (queue.topic == Topic::events) {
     auto ring = parts_.events.events();
     for (const auto& event : round.events.events()) ring.add(event);
     for (const auto& one : round.clients)
@@ -56,9 +58,31 @@ void Requests::reply(const Queue& queue, const Round& round) {
     return;
   }
   const auto cluster = gather(parts_, round.facts, round.number != 0);
-  for (const auto& one : round.clients)
-    out_.reply(one.ticket, one.wants_json ? Reply::bulk(status_json(cluster))
-                                          : text_reply(status_text(cluster), one.is_plain));
+  for (const auto& one : round.clients) {
+    out_.reply(one.ticket, queue.topic == Topic::readiness ? readiness(cluster)
+                           : one.wants_json                ? Reply::bulk(status_json(cluster))
+                                                           : text_reply(status_text(cluster), one.is_plain));
+  }
+}
+
+bool Requests::is_settling() const { return !loaded_at_ || now_ < *loaded_at_ + settling_time; }
+
+Reply Requests::readiness(const Cluster& cluster) const {
+  const Settings& settings = parts_.local.settings;
+  const std::size_t wanted = cluster.policy.has_one_shard ? std::numeric_limits<std::size_t>::max()
+                             : settings.shards > 0        ? static_cast<std::size_t>(settings.replicas)
+                                                          : 0;
+  const std::string reason = why_not_ready(cluster, {view_.self(), is_settling(), wanted});
+  return reason.empty() ? Reply::ok() : Reply::error("NOTREADY " + reason);
+}
+
+// Every server is probed for readiness every few seconds, so a settled member of a shard asks only that shard.
+std::set<NodeId> Requests::audience(Topic topic) const {
+  if (topic == Topic::events) return one_of_each_other_shard(view_);
+  auto nodes = all_others(view_);
+  if (topic == Topic::readiness && !is_settling() && parts_.local.slots_of(view_.own_shard()).any())
+    std::erase_if(nodes, [&](const NodeId& node) { return view_.member(node)->shard != view_.own_shard(); });
+  return nodes;
 }
 
 void Requests::add(Queue& queue, const Invocation& call, const Client& client) {
@@ -72,19 +96,20 @@ void Requests::step(Queue& queue) {
   auto& round = queue.round;
   while (round || !queue.waiting.empty()) {
     if (!round)
-      round = {std::exchange(queue.waiting, {}), (rng_.next() >> 2) + 1,
-               queue.is_for_events ? one_of_each_other_shard(view_) : all_others(view_), now_ + timeout};
+      round = {std::exchange(queue.waiting, {}), (rng_.next() >> 2) + 1, audience(queue.topic),
+               now_ + timeout};
     std::erase_if(round->silent, [&](const NodeId& node) { return !view_.is_alive(node); });
     if (!round->silent.empty() && !clock_.due(round->deadline)) break;
     reply(queue, *std::exchange(round, std::nullopt));
   }
   if (!round || !clock_.every(request_interval, round->next_request)) return;
-  for (const auto& node : round->silent) out_.send(node, Question{round->number, queue.is_for_events});
+  for (const auto& node : round->silent)
+    out_.send(node, Question{round->number, queue.topic == Topic::events});
 }
 
 void Requests::step() {
-  step(status_);
-  step(events_);
+  if (!loaded_at_ || parts_.local.engine.report.loading) loaded_at_ = now_;
+  for (Queue* queue : {&status_, &readiness_, &events_}) step(*queue);
 }
 
 void Requests::status_command(const Invocation& call) {
@@ -94,6 +119,8 @@ void Requests::status_command(const Invocation& call) {
     return out_.refuse(call.ticket, "ERR syntax error, only JSON may follow STATUS");
   add(status_, call, {call.ticket, wants_json, call.caller.resp < 3});
 }
+
+void Requests::ready_command(const Invocation& call) { add(readiness_, call, {call.ticket}); }
 
 void Requests::events_command(const Invocation& call) {
   Client client{call.ticket, false, call.caller.resp < 3};
@@ -123,7 +150,8 @@ void Requests::on_message(const NodeId& from, const Answer& response) {
     if (facts->refusal == "BUSY") parts_.changes.manual.on_busy_primary(from);
     return parts_.changes.substitution.on_facts(from, *facts);
   }
-  auto& round = (facts != nullptr ? status_ : events_).round;
+  const bool is_for_readiness = readiness_.round && readiness_.round->number == response.number;
+  auto& round = (facts == nullptr ? events_ : is_for_readiness ? readiness_ : status_).round;
   if (!round || response.number != round->number || round->silent.erase(from) == 0) return;
   if (facts != nullptr) return void(round->facts[from] = *facts);
   for (const auto& event : std::get<std::vector<Event>>(response.told)) round->events.add(event);

@@ -1,8 +1,9 @@
-// Answers SWIM.STATUS and SWIM.EVENTS. It asks all nodes that are not FAIL, and replies after a second at the latest. There is one
+// Answers SWIM.STATUS, SWIM.READY and SWIM.EVENTS. It asks other nodes, and replies after a second at the latest. Each command has one
 // round of requests at a time, however many clients ask. A client that comes meanwhile gets the result of the next round.
 #pragma once
 
 #include "core/assembly/components.hpp"
+#include "core/status/cluster_status.hpp"
 
 namespace vswim::core::status {
 
@@ -11,6 +12,7 @@ class Requests : Component {
   explicit Requests(Components& parts) : Component(parts), parts_(parts) {}
 
   void status_command(const Invocation& call);
+  void ready_command(const Invocation& call);
   void events_command(const Invocation& call);
   void on_message(const NodeId& from, const Question& request);
   void on_message(const NodeId& from, const Answer& response);
@@ -31,17 +33,22 @@ class Requests : Component {
     std::map<NodeId, Facts> facts{};
     EventRing events{};
   };
+  enum class Topic : std::uint8_t { status, readiness, events };
   struct Queue {
-    bool is_for_events = false;
+    Topic topic = Topic::status;
     std::vector<Client> waiting{};
     std::optional<Round> round{};
   };
   void add(Queue& queue, const Invocation& call, const Client& client);
   void reply(const Queue& queue, const Round& round);
   void step(Queue& queue);
+  std::set<NodeId> audience(Topic topic) const;
+  bool is_settling() const;
+  Reply readiness(const Cluster& cluster) const;
 
   Components& parts_;
-  Queue status_{false}, events_{true};
+  Queue status_{Topic::status}, readiness_{Topic::readiness}, events_{Topic::events};
+  std::optional<Instant> loaded_at_;  // or when it started
 };
 
 // The response of a node that runs a slow script, if this is a request for its status.

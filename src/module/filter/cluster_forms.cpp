@@ -14,13 +14,14 @@ bool is_cluster_command(std::string_view name) {
 }
 
 bool is_status_question(std::string_view name) {
-  return equal_ignoring_case(name, "status") || equal_ignoring_case(name, "events");
+  return equal_ignoring_case(name, "status") || equal_ignoring_case(name, "events") ||
+         equal_ignoring_case(name, "ready");
 }
 
 bool tells_of_cluster(const Arguments& arguments) {
-  constexpr std::string_view of_operators[] = {"addslotsrange", "disable", "enable",   "events",  "failover",
-                                               "follow",        "forget",  "handover", "keyring", "meet",
-                                               "replicate",     "reset",   "status"};
+  constexpr std::string_view of_operators[] = {
+      "addslotsrange", "disable", "enable", "events", "failover",  "follow", "forget",
+      "handover",      "keyring", "meet",   "ready",  "replicate", "reset",  "status"};
   return std::ranges::none_of(of_operators, [&](std::string_view name) { return arguments.has(1, name); });
 }
 

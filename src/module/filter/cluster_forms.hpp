@@ -10,8 +10,7 @@ namespace vswim::module {
 
 // Is it one of CLUSTER's, of whichever release?
 bool is_cluster_command(std::string_view subcommand);
-// STATUS and EVENTS, which no server has: for whoever may see CLUSTER INFO. SWIM.STATUS and SWIM.EVENTS are the
-// same.
+// No server has STATUS, READY and EVENTS. Whoever may run CLUSTER INFO may run them, also as SWIM.STATUS and so on.
 bool is_status_question(std::string_view subcommand);
 // Clients ask that to find out whether there is a cluster; operators say the rest to one data set, too.
 bool tells_of_cluster(const Arguments& arguments);

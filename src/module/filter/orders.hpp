@@ -39,12 +39,12 @@ class OrderNames {
   std::array<String*, Checks::all + 1> names_{};
 };
 
-// Names that the ACL rules of users may hold. They mean nothing and stay valid there. SWIM.STATUS and
-// SWIM.EVENTS are here for clients that look commands up: the filter makes CLUSTER STATUS and EVENTS of them.
+// Names that the ACL rules of users may hold. They mean nothing and stay valid there. SWIM.STATUS and the
+// like are here for clients that look commands up: the filter turns them into subcommands of CLUSTER.
 inline constexpr std::array names_in_rules = {
-    "swim.multi",        "swim.wait",          "swim.wait-write",  "swim.publish",
-    "swim.cluster",      "swim.cluster-admin", "swim.clusterscan", "swim.info",
-    "swim.config",       "swim.debug",         "swim.keyspace",    "swim.hold",
-    "swim.hold-checked", "swim.status",        "swim.events",      "swim.follow"};
+    "swim.multi",         "swim.wait",        "swim.wait-write",   "swim.publish", "swim.cluster",
+    "swim.cluster-admin", "swim.clusterscan", "swim.info",         "swim.config",  "swim.debug",
+    "swim.keyspace",      "swim.hold",        "swim.hold-checked", "swim.status",  "swim.events",
+    "swim.follow",        "swim.ready"};
 
 }  // namespace vswim::module

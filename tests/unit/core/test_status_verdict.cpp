@@ -6,6 +6,7 @@
 #include "core/status/advice.hpp"
 #include "core/status/cluster_status.hpp"
 #include "core/status/module_warnings.hpp"
+#include "core/status/readiness.hpp"
 #include "core/status/verdict.hpp"
 
 using namespace vswim;
@@ -564,4 +565,42 @@ TEST_CASE("modules are compared only between servers that tell of theirs and hav
   nodes[1].arbiter = false;
   nodes[1].modules.clear();  // as from an older release
   CHECK(module_warnings(cluster).empty());
+}
+
+TEST_CASE("a replica is ready only when it could take over from a primary that serves") {
+  Cluster cluster = healthy();
+  Node& primary = cluster.shards[0].nodes[0];
+  Node& replica = cluster.shards[0].nodes[1];
+  const auto reason = [&] { return why_not_ready(cluster, {replica.id}); };
+  CHECK(reason().empty());
+  primary.facts->heirs.clear();
+  CHECK(reason().ends_with("does not count it as a successor yet"));
+  replica.no_failover = true;
+  CHECK(reason().empty());
+  replica.facts->in_sync = false;
+  CHECK(reason().starts_with("it is not in sync"));
+  primary.facts.reset();
+  CHECK(reason().ends_with("has not answered"));
+  primary.health = contract::Health::pfail;  // It may be started only after this server is ready.
+  CHECK(reason().empty());
+}
+
+TEST_CASE("a risk elsewhere makes a server unready only while it is settling") {
+  Cluster cluster = healthy();
+  const NodeId server = cluster.shards[0].nodes[0].id;
+  CHECK(why_not_ready(cluster, {server, true}).empty());
+  fail(cluster, 2, 1);
+  CHECK(why_not_ready(cluster, {server, true}).starts_with("it has just started"));
+  CHECK(why_not_ready(cluster, {server, false}).empty());
+}
+
+TEST_CASE("an empty server is unready while a shard lacks the replica that it will become") {
+  Cluster cluster = healthy();
+  Node spare = cluster.shards[0].nodes[1];
+  spare.id = Rng(8).id<NodeId>();
+  cluster.shards.emplace_back().nodes.push_back(spare);
+  CHECK(why_not_ready(cluster, {spare.id, false, 1}).empty());
+  fail(cluster, 2, 1);
+  CHECK(why_not_ready(cluster, {spare.id, false, 1}).starts_with("it is about to become a replica"));
+  CHECK(why_not_ready(cluster, {spare.id, false, 0}).empty());
 }

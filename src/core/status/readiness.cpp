@@ -1,0 +1,61 @@
+#include "core/status/readiness.hpp"
+
+#include <algorithm>
+
+#include "core/status/advice.hpp"
+
+namespace vswim::core::status {
+
+namespace {
+
+bool is_present(const Node& node) { return node.health == contract::Health::ok; }
+
+// After a restart, a server may still believe that it is the primary itself.
+const Node* other_primary(const Shard& shard, const Node& self) {
+  const auto serving = std::ranges::find_if(
+      shard.nodes, [&](const Node& node) { return &node != &self && node.facts && node.facts->serves; });
+  if (serving != shard.nodes.end()) return &*serving;
+  const Node* known = shard.primary();
+  return known != nullptr && known != &self && is_present(*known) && !known->facts ? known : nullptr;
+}
+
+std::string why_behind(const Shard& shard, const Node& self) {
+  const Node* primary = other_primary(shard, self);
+  if (primary == nullptr || self.facts->serves) return "";
+  if (!primary->facts) return "its primary " + primary->address + " has not answered";
+  if (!self.facts->in_sync) return "it is not in sync with its primary " + primary->address;
+  const auto& heirs = primary->facts->heirs;
+  const bool is_successor = self.no_failover || std::ranges::find(heirs, self.id) != heirs.end();
+  return is_successor ? "" : "its primary " + primary->address + " does not count it as a successor yet";
+}
+
+std::string why_unplaced(const Cluster& cluster, const Node& self, std::size_t wanted_replicas) {
+  if (self.arbiter || self.facts->keys > 0) return "";
+  for (const Shard& shard : cluster.shards) {
+    const Node* primary = shard.primary();
+    if (shard.slots.none() || primary == nullptr || !primary->facts || !primary->facts->serves) continue;
+    if (static_cast<std::size_t>(std::ranges::count_if(shard.nodes, is_present)) - 1 < wanted_replicas)
+      return "it is about to become a replica, which " + shard_name(cluster, shard) + " lacks";
+  }
+  return "";
+}
+
+}  // namespace
+
+std::string why_not_ready(const Cluster& cluster, const Candidate& candidate) {
+  const Node* self = cluster.find(candidate.id);
+  if (self == nullptr || !self->facts) return "it is starting";
+  if (self->facts->loading) return "it is loading its data";
+  if (self->facts->syncing) return "it is receiving a full sync";
+  const Shard& shard = *std::ranges::find_if(cluster.shards, [&](const Shard& one) {
+    return std::ranges::find(one.nodes, candidate.id, &Node::id) != one.nodes.end();
+  });
+  const std::string reason =
+      shard.slots.any() ? why_behind(shard, *self) : why_unplaced(cluster, *self, candidate.wanted_replicas);
+  if (!reason.empty() || !candidate.is_settling) return reason;
+  const Verdict verdict = judge(cluster);
+  return verdict.level >= Level::risk ? "it has just started, and the status is " + summary(cluster, verdict)
+                                      : "";
+}
+
+}  // namespace vswim::core::status

@@ -1,0 +1,26 @@
+// Whether a rollout may move on from a server to the next one. A server is unready only while waiting can help. It never waits without
+// a limit for servers that are absent, because in a cold start they may be started only after this one is ready.
+#pragma once
+
+#include <cstddef>
+#include <string>
+
+#include "base/time.hpp"
+#include "core/status/cluster_status.hpp"
+
+namespace vswim::core::status {
+
+// For so long after it has started or loaded data, a server also waits for the cluster to be able to lose another server. It needs
+// that time to find the others, and they need it to give it the votes of the server that it replaces.
+constexpr Duration settling_time = seconds(20);
+
+struct Candidate {
+  NodeId id;
+  bool is_settling = false;
+  std::size_t wanted_replicas = 0;  // A server without data is made a replica of a shard that has fewer.
+};
+
+// Returns nothing if it is ready.
+std::string why_not_ready(const Cluster& cluster, const Candidate& candidate);
+
+}  // namespace vswim::core::status
