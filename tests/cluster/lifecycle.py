@@ -5,9 +5,9 @@ A seed draws a script (lifecycle_script.py) and a server version. lifecycle_orac
 Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, an outage after
 SWIM.STATUS has said that any server may fail, a status that stays OK beside an impaired replica, a failover during a permitted
 script, a primary that cannot save and does not hand over, a search module that misses keys or nodes, a module's command that
-takes data after its client has left, and a slot that stays unserved although every server is back with its disk. If a disk was lost,
-the commands that SWIM.STATUS prints have to end the outage. The timing of real servers never repeats, so a script may not fail
-every time.
+takes data after its client has left, a backup that differs from the data, and a slot that stays unserved although every server is
+back with its disk. If a disk was lost, the commands that SWIM.STATUS prints have to end the outage. The timing of real servers
+never repeats, so a script may not fail every time.
 """
 import argparse
 import contextlib
@@ -27,6 +27,7 @@ from history import now
 from judge import DONE, Finding, done
 from judge_clients import Crowd, Subject, Worker
 from lifecycle_addresses import addresses_of
+from lifecycle_backups import Backups
 from lifecycle_copies import Copies
 from lifecycle_operator import Operator, attempt, happens, is_primary
 from lifecycle_oracle import judge_jobs
@@ -37,6 +38,7 @@ from tiers import PRESENT
 SLOTS = (1000, 7000, 10000, 15000)
 RECOVERY_LIMIT_S = 40
 OK_LIMIT_S = 6
+SETTLING_S = 15  # A server settles for 20 s, and a request may take a few.
 REMEDY_LIMIT_S, REMEDIES_MAX = 10, 8
 
 
@@ -140,6 +142,7 @@ def is_formed(operator):
 class Run:
     def __init__(self, script, version):
         self.script, self.clients, self.findings, self.events = script, Clients(script.deployment.search == "yes"), [], []
+        self.replaced = None, 0  # The last action has replaced this server, at this time.
         self.keys = [subject.key for subject in self.clients.subjects]
         self.operator = Operator(script, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))
 
@@ -224,11 +227,20 @@ class Run:
                 if attempt(server, "RPUSH", mailbox, "mail") == 1 and attempt(server, "LLEN", mailbox) == 0:
                     self.findings.append(Finding("abandoned_wait", f"{mailbox} was emptied at {server}", []))
 
+    def may_move_on(self):
+        """During a rollout, only the server that was replaced last is asked, as long as its readiness covers the whole cluster."""
+        server, since = self.replaced
+        if server and now() < since + SETTLING_S:
+            return attempt(server, "SWIM.READY") == "OK"
+        return self.status().startswith("OK")
+
     def perform_if_ok(self, name, *arguments):
         """Returns whether the action was performed and survived."""
-        if not happens(lambda: self.status().startswith("OK"), OK_LIMIT_S):
+        if not happens(self.may_move_on, OK_LIMIT_S):
             return False
+        began = now()
         server = self.perform(name, *arguments)
+        self.replaced = (server if name == "replace" else None), began
         if name == "slow_script":
             self.expect_script_reply(server)
         elif server and self.impairs(name, server):
@@ -239,7 +251,7 @@ class Run:
         return served
 
     def rollout(self):
-        """Replaces each server by an empty one, for as long as the status becomes OK in between."""
+        """Replaces each server by an empty one, for as long as each new one becomes ready soon."""
         for number in range(len(self.operator.running())):
             if not self.perform_if_ok("replace", "any", str(number)):
                 return
@@ -249,7 +261,7 @@ class Run:
             return self.rollout()
         if name.endswith(IF_OK):
             return self.perform_if_ok(name.removesuffix(IF_OK), *arguments)
-        began = now()
+        began, self.replaced = now(), (None, 0)
         chosen = self.watch(float(*arguments)) if name == "wait" else self.operator.perform(name, *arguments)
         self.events.append((began, " ".join([name, *arguments, f"({chosen})" if chosen else ""])))
         return chosen
@@ -259,6 +271,9 @@ class Run:
         wait_until(lambda: is_formed(self.operator), "the deployment has formed", 120, every_s=0.2)
         for crowd in self.clients.crowds:
             crowd.start()
+        backups = Backups(self.operator)
+        if self.script.deployment.backups == "yes":
+            backups.start()
         try:
             wait_until(lambda: all(done(s.operations, "add") for s in self.clients.subjects), "the first writes", 60)
             for action in self.script.actions:
@@ -270,6 +285,10 @@ class Run:
         finally:
             for crowd in self.clients.crowds:
                 crowd.stop()
+            backups.stop()
+        if served and self.script.deployment.backups == "yes":
+            backups.check_last(self.keys)
+        self.findings += backups.findings
         if served and self.script.deployment.search == "yes":
             self.expect_complete_searches()
             self.expect_no_abandoned_waits()

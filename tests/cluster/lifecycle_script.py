@@ -13,6 +13,7 @@ The first line may also have these settings:
   announce=replica-port    each server has a replica-announce-port of its own; ANNOUNCED lists the other kinds
   search=yes               there are two other modules, before this one on every second server: a search module with the loader,
                            and one whose commands block, without the loader if the server allows that
+  backups=yes              valkey-swim backup runs again and again
 """
 import dataclasses
 import random
@@ -58,6 +59,7 @@ class Deployment:
     seeds: str = "all"
     announce: str = "no"
     search: str = "no"
+    backups: str = "no"
 
     def data_servers(self):
         return max(self.shards, 1) * (1 + self.replicas)
@@ -104,7 +106,7 @@ def parse(text):
     if not lines:
         raise ValueError("the script is empty")
     settings, choices = {}, {"files": (*FILES, "mixed"), "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
-    choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED), "search": ("yes", "no")}
+    choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED), "search": ("yes", "no"), "backups": ("yes", "no")}
     for word in lines[0]:
         name, _, value = word.partition("=")
         if name in ("shards", "replicas", "arbiters") and value.isdigit():
@@ -132,6 +134,7 @@ def draw(seed):
         seeds=rng.choice(("all", *SEEDS)),
         announce=rng.choice(("no", rng.choice(ANNOUNCED))),
         search=random.Random(f"search {seed}").choice(("no", "no", "yes")),
+        backups=random.Random(f"backups {seed}").choice(("no", "no", "no", "yes")),
     )
     weights, actions = WITH_TARGET | WITH_NUMBER | PLAIN, []
     if rng.random() < 0.5:  # Some faults need a few actions to repeat, which is rare when all of them are drawn.

@@ -30,6 +30,9 @@ def run(*words):
     ("metrics --verify-name", 2, "need --tls"),
     ("metrics --tls --verify-name --insecure", 2, "cannot be combined with --insecure"),
     ("metrics --listen :9122", 2, "':9122' is not host:port"),
+    ("backup localhost:1", 3, "required: FOLDER"),
+    ("backup localhost /no/such/folder", 1, "'localhost' is not host:port"),
+    ("restore localhost:1 /no/such/folder --server /no/such/server", 1, "/no/such/server was not found"),
     ("switch", 2, "required: HOST:PORT"),
     ("switch localhost", 3, "'localhost' is not host:port"),
     ("switch localhost --tls --cert /no/such/file", 3, "cannot load the client certificate and its key from /no/such/file"),
@@ -40,7 +43,7 @@ def test_wrong_input_is_named(arguments, code, message):
     assert done.returncode == code
 
 
-@pytest.mark.parametrize("command", ["status", "top", "metrics", "switch"])
+@pytest.mark.parametrize("command", ["status", "top", "metrics", "switch", "backup", "restore"])
 def test_a_command_also_runs_under_its_own_name_and_through_a_link(command, tmp_path):
     (tmp_path / "check").symlink_to(TOOLS / command)
     own_name = run(tmp_path / "check", "--help").stdout

@@ -5,7 +5,7 @@ import contextlib
 import dataclasses
 import inspect
 import socket
-from typing import Any, Iterator
+from typing import Any, Iterable, Iterator, Union
 
 import redis  # type: ignore[import]  # Debian 12's version has no annotations.
 
@@ -19,6 +19,7 @@ PLAIN_HANDSHAKE = {
     name: value for name, value in {"protocol": 2, "lib_name": "", "lib_version": ""}.items()
     if name in inspect.signature(redis.Redis).parameters
 }
+Word = Union[str, bytes]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,10 +40,13 @@ class VerbatimErrors(redis.connection.DefaultParser):  # type: ignore[misc]
 class Link(redis.Connection):  # type: ignore[misc]
     """Adds TLS, because the library's SSLConnection cannot send or check any name other than that of the host."""
 
-    def __init__(self, host: str, port: int, tls: Tls | None, connect_timeout_s: float, reply_timeout_s: float) -> None:
-        super().__init__(host=host, port=port, socket_connect_timeout=connect_timeout_s, socket_timeout=reply_timeout_s,
-                         decode_responses=True, encoding_errors="replace", parser_class=VerbatimErrors, **PLAIN_HANDSHAKE)
+    def __init__(self, address: str, tls: Tls | None, connect_timeout_s: float, reply_timeout_s: float, binary: bool) -> None:
+        host, port = (address, 0) if address.startswith("/") else split_address(address)
+        super().__init__(host=host or "127.0.0.1", port=port, socket_connect_timeout=connect_timeout_s,
+                         socket_timeout=reply_timeout_s, decode_responses=not binary, encoding_errors="replace",
+                         parser_class=VerbatimErrors, **PLAIN_HANDSHAKE)
         self._tls = tls
+        self.opened: socket.socket | None = None
         self._was_opened = False
 
     def _connect(self) -> socket.socket:
@@ -50,6 +54,17 @@ class Link(redis.Connection):  # type: ignore[misc]
         if self._was_opened:
             raise ConnectionError("the connection was closed")
         self._was_opened = True
+        self.opened = self._connect_by_tcp() if self.port else self._connect_to_file()
+        return self.opened
+
+    def _connect_to_file(self) -> socket.socket:
+        with socket.socket(socket.AF_UNIX) as local:
+            local.connect(self.host)
+            connected = local.dup()
+        connected.settimeout(self.socket_timeout)
+        return connected
+
+    def _connect_by_tcp(self) -> socket.socket:
         plain: socket.socket = super()._connect()
         if self._tls is None:
             return plain
@@ -76,19 +91,20 @@ def translated_errors() -> Iterator[None]:
 class Connection:
     """Sends each command at most once, and returns replies as strings, integers and lists.
 
-    Connecting and authenticating may take `timeout_s` for each step. So may later replies, unless `reply_timeout_s` is given.
+    The address is HOST:PORT, or the absolute path of a Unix socket. Connecting and authenticating may take `timeout_s` for each
+    step. So may later replies, unless `reply_timeout_s` is given. With `binary`, replies contain bytes instead of strings.
     """
 
-    def __init__(self, address: str, access: Access, timeout_s: float, reply_timeout_s: float | None = None) -> None:
+    def __init__(self, address: str, access: Access, timeout_s: float, reply_timeout_s: float | None = None,
+                 binary: bool = False) -> None:
         self._reply_timeout_s = reply_timeout_s or timeout_s
         self._reply_is_overdue = False
         with translated_errors():
-            host, port = split_address(address)
-            self._link = Link(host or "127.0.0.1", port, access.tls, timeout_s, self._reply_timeout_s)
+            self._link = Link(address, access.tls, timeout_s, self._reply_timeout_s, binary)
             self._link.connect()
         try:
             if access.password is not None:
-                self._send("AUTH", *([access.user] if access.user else []), access.password)
+                self.send(["AUTH", *([access.user] if access.user else []), access.password])
                 self.receive(timeout_s)
         except Failure:
             self._link.disconnect()
@@ -98,36 +114,54 @@ class Connection:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
         self._link.disconnect()
 
-    def ask(self, *words: str) -> Any:
-        self._send(*words)
-        return self.receive(self._reply_timeout_s)
+    def ask(self, *words: Word) -> Any:
+        self.send(words)
+        return self.receive()
 
     def fields(self, *words: str) -> dict[str, str]:
         """Runs a command that replies with lines of the form name:value, such as INFO."""
-        return dict(line.split(":", 1) for line in self.ask(*words).splitlines() if ":" in line)
+        return parse_fields(self.ask(*words))
 
     def setting(self, name: str) -> str:
         """Returns an empty string if the server has no such setting."""
         reply = self.ask("CONFIG", "GET", name)
         return str(reply[1]) if reply else ""
 
-    def receive(self, timeout_s: float) -> Any:
+    def receive(self, timeout_s: float | None = None) -> Any:
         """Returns the next reply, or the next message of a subscription.
 
         After a timeout no further reply is read, but commands are still sent. A server that has stalled will therefore find a
         CLIENT UNPAUSE behind the CLIENT PAUSE that it has not answered.
         """
         with translated_errors():
-            if self._reply_is_overdue or not self._link.can_read(timeout_s):
+            if self._reply_is_overdue or not self._link.can_read(timeout_s or self._reply_timeout_s):
                 self._reply_is_overdue = True
                 raise NoReply("timed out")
             return self._link.read_response()
 
-    def _send(self, *words: str) -> None:
+    def send(self, *commands: Iterable[Word]) -> None:
+        """Sends the commands together, and does not wait for their replies."""
+        encoded = [[word if isinstance(word, bytes) else word.encode("utf-8", "surrogateescape") for word in words]
+                   for words in commands]
+        self.send_encoded(b"".join(self._link.pack_commands(encoded)))
+
+    def send_encoded(self, commands: bytes) -> None:
         with translated_errors():
-            self._link.send_command(*(word.encode("utf-8", "surrogateescape") for word in words))
+            self._link.send_packed_command([commands])
+
+    def raw_socket(self) -> socket.socket:
+        """This is for data that does not consist of replies. All earlier replies must have been read."""
+        assert self._link.opened is not None
+        return self._link.opened
+
+
+def parse_fields(text: str) -> dict[str, str]:
+    return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
 
 
 def pairs(reply: list[Any]) -> dict[str, Any]:

@@ -1,12 +1,31 @@
-"""The command-line options for authentication and TLS, which all commands share."""
+"""What the command lines of all commands share, above all the options for authentication and TLS."""
 from __future__ import annotations
 
 import argparse
+import contextlib
 import dataclasses
 import os
+import sys
+import threading
+from typing import NoReturn
 
+from .cli import CANNOT_RUN
 from .connection import Access
 from .tls import Tls, TlsOptions
+
+
+class ArgumentParser(argparse.ArgumentParser):
+    def error(self, message: str) -> NoReturn:
+        """The usual exit code for wrong arguments, 2, has another meaning in these commands."""
+        self.print_usage(sys.stderr)
+        self.exit(CANNOT_RUN, f"{message}\n")
+
+
+def seconds(text: str) -> float:
+    with contextlib.suppress(ValueError):
+        if 0 <= float(text) <= threading.TIMEOUT_MAX:
+            return float(text)
+    raise argparse.ArgumentTypeError(f"{text!r} is not a number of seconds")
 
 
 def add_access_options(parser: argparse.ArgumentParser) -> None:

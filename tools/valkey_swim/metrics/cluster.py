@@ -6,12 +6,12 @@ import json
 import sys
 from typing import Any, Iterator, NamedTuple
 
-from ..connection import Access, Connection, pairs
+from ..connection import Access, Connection
 from ..errors import Failure
+from ..topology import SLOTS, parse_shard
 from .catalog import Sample
 from .node import Node, read_node
 
-SLOTS = 16384
 NODES_AT_ONCE = 32
 
 
@@ -21,16 +21,10 @@ class Shard(NamedTuple):
     members: dict[str, str]  # It maps node ids to addresses.
 
 
-def parse_shard(entry: list[Any], tls: bool) -> Shard:
+def measure(entry: list[Any], tls: bool) -> Shard:
     """Converts an entry of CLUSTER SHARDS."""
-    shard = pairs(entry)
-    preferred_port, other_port = ("tls-port", "port") if tls else ("port", "tls-port")
-    members = {}
-    for node in map(pairs, shard["nodes"]):
-        host = node["endpoint"] if node["endpoint"] not in (None, "", "?") else node["ip"]
-        members[node["id"]] = f"{host}:{node.get(preferred_port) or node.get(other_port)}"
-    slots = sum(last - first + 1 for first, last in zip(shard["slots"][::2], shard["slots"][1::2]))
-    return Shard(shard.get("id"), slots, members)
+    shard = parse_shard(entry, tls)
+    return Shard(shard.id, sum(last - first + 1 for first, last in shard.slot_ranges), shard.members)
 
 
 def shards_of_standby(connection: Connection) -> list[Shard]:
@@ -68,7 +62,7 @@ class Scrape:
                     if node.is_standby:
                         return shards_of_standby(connection)
                     entries = connection.ask(node.cluster_command, "SHARDS")
-                return [parse_shard(entry, tls=self._access.tls is not None) for entry in entries]
+                return [measure(entry, tls=self._access.tls is not None) for entry in entries]
             except Failure as problem:
                 del self.nodes[address]
                 self.problems[address] = str(problem)

@@ -9,6 +9,7 @@ from typing import Iterator
 
 from ..connection import Connection
 from ..errors import Failure
+from ..topology import cluster_command, module_fields
 from .catalog import FROM_FIELDS, Sample
 
 
@@ -24,10 +25,8 @@ class Node:
 
 
 def read_node(connection: Connection) -> Node:
-    fields = connection.fields("INFO", "swim")
-    if not fields:
-        raise Failure("the server runs without the module valkey-swim")
-    command = "SWIM.CLUSTER" if fields.get("swim_slots") == "no" else "CLUSTER"
+    fields = module_fields(connection)
+    command = cluster_command(fields)
     fields |= connection.fields(command, "INFO")
     replication = connection.fields("INFO", "replication")
     try:

@@ -2,15 +2,12 @@
 from __future__ import annotations
 
 import argparse
-import contextlib
 import os
 import sys
-import threading
-from typing import NoReturn
 
 from ..connection import Access
 from ..errors import Failure
-from ..options import access_of, add_access_options
+from ..options import ArgumentParser, access_of, add_access_options, seconds
 from .live import watch
 from .query import Verdict, best_informed_first, first_answer, json_status, text_status
 
@@ -24,27 +21,13 @@ exit code: 0  any one server may fail next without an outage
            3  no server answered the question, or the arguments are wrong"""
 
 
-class Parser(argparse.ArgumentParser):
-    def error(self, message: str) -> NoReturn:
-        """The usual exit code for wrong arguments, 2, would mean that the cluster is down."""
-        self.print_usage(sys.stderr)
-        self.exit(Verdict.NO_ANSWER, f"{message}\n")
-
-
-def interval(text: str) -> float:
-    with contextlib.suppress(ValueError):
-        if 0 <= float(text) <= threading.TIMEOUT_MAX:
-            return float(text)
-    raise argparse.ArgumentTypeError(f"{text!r} is not a number of seconds")
-
-
-def make_parser(program: str) -> Parser:
-    parser = Parser(prog=program, description=DESCRIPTION, formatter_class=argparse.RawDescriptionHelpFormatter)
+def make_parser(program: str) -> ArgumentParser:
+    parser = ArgumentParser(prog=program, description=DESCRIPTION, formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add("servers", metavar="HOST:PORT", nargs="*", default=["127.0.0.1:6379"], help="the servers to ask (default 127.0.0.1:6379)")
     add("--json", action="store_true", help="print the status as JSON")
     add("--live", action="store_true", help="do what `top` does")
-    add("-i", dest="interval", type=interval, default=1.0, metavar="SECONDS", help="the time between refreshes (default 1)")
+    add("-i", dest="interval", type=seconds, default=1.0, metavar="SECONDS", help="the time between refreshes (default 1)")
     add_access_options(parser)
     return parser
 

@@ -3,7 +3,9 @@ from __future__ import annotations
 
 import dataclasses
 import enum
-from typing import Any, Iterable, NamedTuple
+from typing import Any, Iterable
+
+from ..topology import NodeLine
 
 
 class Kind(enum.Enum):
@@ -16,27 +18,6 @@ class Kind(enum.Enum):
     FOLLOWER = "follower"  # It runs the module, and replicates a primary of the old deployment.
     MEMBER = "member"
     ARBITER = "arbiter"
-
-
-class NodeLine(NamedTuple):
-    """A line of CLUSTER NODES."""
-
-    id: str
-    endpoint: str
-    flags: list[str]
-    primary_id: str  # A primary has "-" here.
-    link: list[str]  # These are the times of the last ping and pong, the epoch, and the state of the link.
-    slots: list[str]
-
-    @property
-    def address(self) -> str:
-        return self.endpoint.partition("@")[0]
-
-    @property
-    def slot_ranges(self) -> list[tuple[int, int]]:
-        """Slots that are being migrated key by key are listed once more in brackets, which this leaves out."""
-        ranges = [slots.split("-") for slots in self.slots if not slots.startswith("[")]
-        return [(int(bounds[0]), int(bounds[-1])) for bounds in ranges]
 
 
 @dataclasses.dataclass

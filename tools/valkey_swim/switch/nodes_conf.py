@@ -2,7 +2,8 @@
 from __future__ import annotations
 
 from ..errors import Failure
-from .deployment import Deployment, Kind, NodeLine, Server
+from ..topology import NodeLine
+from .deployment import Deployment, Kind, Server
 
 BUS_DISTANCE = 10_000
 

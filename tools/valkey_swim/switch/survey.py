@@ -10,7 +10,8 @@ import time
 
 from ..connection import Access, Connection
 from ..errors import ErrorReply, Failure, NoReply
-from .deployment import Deployment, Kind, NodeLine, Sentinel, Server
+from ..topology import parse_nodes
+from .deployment import Deployment, Kind, Sentinel, Server
 from .native import denied_commands, examine_sentinel, native_facts
 
 CONNECT_TIMEOUT_S = 5
@@ -115,14 +116,6 @@ def examine_with_module(server: Server, connection: Connection, cluster_command:
         server.follow_report = json.loads(connection.ask("SWIM.FOLLOW", "JSON"))
         return Kind.FOLLOWER
     return Kind.MEMBER
-
-
-def parse_nodes(text: str) -> list[NodeLine]:
-    """Leaves out nodes that have no address or have not completed their handshake."""
-    lines = [line.split() for line in text.splitlines()]
-    nodes = [NodeLine(words[0], words[1], words[2].split(","), words[3], words[4:8], words[8:])
-             for words in lines if len(words) >= 8]
-    return [node for node in nodes if not {"noaddr", "handshake"} & set(node.flags)]
 
 
 def replication_neighbours(replication: dict[str, str]) -> list[str]:

@@ -3,7 +3,8 @@ from __future__ import annotations
 
 from .advice import Advice, Outcome, next_step
 from .configuration import arbiter_configuration, configuration
-from .deployment import Deployment, Kind, NodeLine, Server, list_addresses
+from ..topology import NodeLine
+from .deployment import Deployment, Kind, Server, list_addresses
 from .preflight import notes, obstacles
 
 

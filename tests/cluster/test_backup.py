@@ -1,0 +1,205 @@
+#!/usr/bin/python3
+"""`valkey-swim backup` saves every key as of one moment, and `restore` loads it into any shape or refuses before it writes."""
+import os
+import shutil
+import signal
+import subprocess
+import types
+
+import pytest
+
+from backups import NO_DELAY, TOOL, back_up, command_line, digests, restore, run, single_server
+from clusters import Cluster
+from expect import MODULE, check, equal, wait_until
+from harness import main
+from processes import new_folder
+from resp import slot_of
+from test_migrate_slots import hold, migrate, wait_state
+from test_moving_keys import open_slot
+from test_tool import TlsServer
+from writer import ClusterClient
+
+pytestmark = [pytest.mark.module_only("the tool needs the module")]
+
+LIBRARY = "#!lua name=greetings\nredis.register_function('hello', function() return 'hello' end)"
+REFUSED, PARTLY_RESTORED = 1, 2
+
+
+def shards(count, config=None):
+    cluster = Cluster(count, config=NO_DELAY | (config or {})).start()
+    cluster.create_small(cluster[:], [])
+    return cluster
+
+
+def fill(cluster):
+    client = ClusterClient(cluster.addresses, timeout_s=30)
+    for number in range(20):
+        for command, *rest in [
+            ("SET", "x" * number), ("RPUSH", 1, 2), ("SADD", "a", "b"), ("HSET", "f", 1), ("ZADD", 1.5, "m"), ("XADD", "*", "f", 1),
+            ("SETEX", 100_000, "expires"),
+        ]:  # fmt: skip
+            client.call(f"{command}:{number}", command, f"{command}:{number}", *rest)
+    for key, value in (b"\xff\x00 \r\n{}", b"\xfe\x00"), (b"", "no name"), (b"{}{tag}", 1), (b"large", os.urandom(5 << 20)):
+        client.call(key, "SET", key, value)
+    for server in cluster:
+        server.call("FUNCTION", "LOAD", LIBRARY)
+
+
+def expect_failure(done, code, reason):
+    equal(done.returncode, code, f"the exit code after {done.stderr}")
+    check(reason in done.stderr, f"{reason!r} is in {done.stderr!r}")
+
+
+@pytest.mark.smoke
+@pytest.mark.also_on("8")
+def test_three_shards_are_restored_into_two():
+    source, target = shards(3), shards(2, {"swim.min-sync-replicas": 0})
+    fill(source)
+    source[0].call("CONFIG", "SET", "repl-diskless-sync", "no")
+    folder = back_up(source[1])
+    equal(subprocess.run(["sha256sum", "--check", "--quiet", "SHA256SUMS"], cwd=folder).returncode, 0, "sha256sum")
+    equal([path.name for path in folder.iterdir() if path.stat().st_mode & 0o007], [], "files that others can read")
+    restore(target[0], folder)
+    equal(digests(target), digests(source), "the keys")
+    equal([server.call("FCALL", "hello", 0) for server in target], ["hello"] * 2, "the function")
+
+
+def test_writes_during_the_transfer_are_included():
+    source = shards(2)
+    source[0].call("MSET", "{b}changed", "old", "{b}deleted", "old")
+    for server in source:
+        server.call("CONFIG", "SET", "rdb-key-save-delay", 200_000)
+    source[1].call("MSET", *(word for number in range(1000) for word in (f"{{a}}{number}", 1)))
+    folder = new_folder()
+    with subprocess.Popen(command_line("backup", source[0], folder)) as tool:
+        wait_until(lambda: all("offset" in s.replication().get("slave0", "") for s in source), "both have forked")
+        source[0].connect().pipeline([["MULTI"], ["SET", "{b}changed", "new"], ["DEL", "{b}deleted"], ["EXEC"]])
+        source[1].call("CONFIG", "SET", "rdb-key-save-delay", 0)
+        source[1].call("CLIENT", "KILL", "TYPE", "replica")  # The tool has to ask this shard again.
+    equal(tool.returncode, 0, "the exit code")
+    restore(target := single_server(), folder)
+    equal(digests([target]), digests(source), "the keys")
+
+
+def test_the_keys_of_a_slot_that_moves_key_by_key_are_taken_from_both_sides():
+    source, newcomer, replica = cluster = Cluster(3, config=NO_DELAY).start()
+    cluster.create_small([source], [(replica, newcomer)])
+    source.call("MSET", "{b}stays", 1, "{b}moved", 2, "{b}both", "stale")
+    open_slot(slot_of("b"), source, newcomer)
+    source.call("MIGRATE", newcomer.host, newcomer.port, "{b}moved", 0, 5000)
+    source.call("MIGRATE", newcomer.host, newcomer.port, "{b}both", 0, 5000, "COPY")
+    source.call("SET", "{b}both", 3)
+    restore(target := single_server(), back_up(source))
+    equal(target.call("MGET", "{b}stays", "{b}moved", "{b}both"), ["1", "2", "3"], "the values")
+
+
+def test_the_copies_at_the_target_of_a_migration_are_left_out():
+    source, other = cluster = shards(2)
+    source.call("MSET", "{b}stays", 1, "{b}deleted", 2)
+    hold(cluster, "PREVENT-PAUSE", True)
+    wait_state(source, migrate(source, other, (slot_of("b"), slot_of("b"))), "waiting-to-pause")
+    source.call("DEL", "{b}deleted")
+    restore(target := single_server(), back_up(source))
+    equal(target.call("KEYS", "*"), ["{b}stays"], "the keys")
+
+
+def test_all_databases_of_a_set_are_restored_but_not_into_a_cluster():
+    source, cluster = single_server(NO_DELAY), shards(1)
+    source.connect().pipeline([["SET", "zero", 0], ["SELECT", 9], ["SET", "nine", 9]])
+    folder = back_up(source)
+    expect_failure(run("restore", cluster[0], folder), REFUSED, "keys in database 9")
+    expect_failure(run("restore", single_server({"databases": 2}), folder), REFUSED, "DB index is out of range")
+    restore(target := single_server(), folder)
+    equal([digests([target], 0), digests([target], 9)], [digests([source], 0), digests([source], 9)], "the keys")
+
+
+def test_a_damaged_backup_or_an_unsuitable_target_is_refused_before_anything_is_written():
+    source, target = shards(2), single_server()
+    fill(source)
+    folder = back_up(source[0])
+    target.call("SET", "precious", 1)
+
+    def damaged(name, change):
+        copy = shutil.copytree(folder, new_folder() / "copy")
+        (copy / name).unlink() if change is None else (copy / name).write_bytes(change((copy / name).read_bytes()))
+        return copy
+
+    for copy, reason in [
+        (damaged("SHA256SUMS", None), "not a complete backup"),
+        (damaged("SHA256SUMS", lambda text: text.partition(b"\n")[2]), "does not list shard-1.rdb"),
+        (damaged("shard-2.aof", None), "shard-2.aof is missing"),
+        (damaged("shard-2.rdb", lambda data: data[:-1]), "shard-2.rdb does not match"),
+        (damaged("manifest.json", lambda text: text.replace(b"8191", b"8190")), "manifest.json does not match"),
+        (folder / "nowhere", "not a folder"),
+    ]:
+        expect_failure(run("restore", target, copy, "--replace"), REFUSED, reason)
+    expect_failure(run("restore", target, folder), REFUSED, "--replace")
+    target.call("CONFIG", "SET", "maxmemory", "4mb")
+    expect_failure(run("restore", target, folder, "--replace"), REFUSED, "maxmemory allows only 4.0 MiB")
+    equal(target.call("KEYS", "*"), ["precious"], "the keys after all refusals")
+    target.call("CONFIG", "SET", "maxmemory", 0)
+    restore(target, damaged("SHA256SUMS", lambda text: text.replace(b"\n", b"\r\n")), "--replace")
+    equal(digests([target]), digests(source), "the keys after --replace")
+
+
+def test_a_restore_fails_if_the_target_evicts_keys():
+    source = single_server(NO_DELAY)
+    source.call("DEBUG", "POPULATE", 4000, "{b}", 2000)  # They all go to one shard.
+    target = shards(2, {"maxmemory": "8mb", "maxmemory-policy": "allkeys-random"})
+    target[1].call("CONFIG", "SET", "maxmemory", "100mb")
+    expect_failure(run("restore", target[0], back_up(source)), PARTLY_RESTORED, "evicted keys")
+
+
+def test_values_of_another_module_need_that_module():
+    typed = f"{MODULE.parent / 'other_module.so'} typed"
+    source, target = (single_server(NO_DELAY | {"loadmodule": typed}) for _ in range(2))
+    source.call("DOC.NEW", "value")
+    folder = back_up(source)
+    expect_failure(run("restore", target, folder), REFUSED, "--load-module")
+    expect_failure(run("restore", single_server(), folder, "--load-module", typed), REFUSED, "lacks the module 'typed'")
+    restore(target, folder, "--load-module", typed)
+    equal(target.call("TYPE", "value"), "doc-Type1", "the type")
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL], ids=["terminated", "killed"])
+def test_an_interrupted_backup_cannot_be_restored(number):
+    source = single_server(NO_DELAY | {"rdb-key-save-delay": 50_000, "rdbcompression": "no"})
+    source.call("DEBUG", "POPULATE", 1000, "key", 20_000)
+    folder = new_folder()
+    with subprocess.Popen(command_line("backup", source, folder)) as tool:
+        wait_until(lambda: list(folder.iterdir()), "the transfer has begun")
+        tool.send_signal(number)
+    check(tool.returncode != 0, "the exit code tells of it")
+    equal(bool(list(folder.iterdir())), number == signal.SIGKILL, "whether files are left")
+    expect_failure(run("restore", source, folder, "--replace"), REFUSED, "not a complete backup")
+
+
+def test_a_backup_overwrites_nothing_and_says_why_it_fails():
+    first, second = shards(2)
+    expect_failure(run("backup", first, back_up(first)), REFUSED, "is not empty")
+    first.call("ACL", "SETUSER", "weak", "on", ">secret", "+@all", "-psync", "~*")
+    second.call("ACL", "SETUSER", "weak", "on", ">secret", "+@all", "~*")
+    expect_failure(run("backup", first, new_folder(), "--user", "weak", "-a", "secret"), REFUSED, "NOPERM")
+    second.kill()
+    expect_failure(run("backup", first, folder := new_folder(), "--patience", 1), REFUSED, "The backup has failed")
+    equal(list(folder.iterdir()), [], "the files")
+
+
+def test_the_rights_that_the_manual_lists_are_enough_over_tls():
+    server = TlsServer("IP:127.0.0.1")
+    server.config |= NO_DELAY
+    server.start()
+    server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_until(lambda: server.call("SET", "key", "value"), "it serves")
+    rules = "+info +cluster|info +cluster|nodes +cluster|shards +client|pause +replconf +psync"
+    check(rules in (TOOL.parent.parent / "docs/backups.md").read_text(), "the manual has these rules")
+    server.call("ACL", "SETUSER", "backup", "on", ">secret", *rules.split())
+    secure = types.SimpleNamespace(host=server.host, port=server.tls_port, program=server.program)
+    folder = back_up(secure, *server.options(), "--user", "backup", "-a", "secret")
+    server.call("DEL", "key")
+    restore(secure, folder, *server.options())
+    equal(server.call("GET", "key"), "value", "the value")
+
+
+if __name__ == "__main__":
+    main()
