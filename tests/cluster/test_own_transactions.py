@@ -71,6 +71,17 @@ def test_a_watched_key_expires_during_a_pause(cluster, no_touch):
     check(client.ask("EXEC") is None or not alive, "EXEC replies nil")
 
 
+def test_a_watched_key_expires_during_a_pause_after_confirmation_was_turned_on(cluster):
+    primary = cluster[0]
+    client = connect(primary, f"PEXPIRE {NEIGHBOUR} 1000")
+    alive = client.pipeline([["WATCH", NEIGHBOUR], ["EXISTS", NEIGHBOUR]])[1]
+    primary.call("CONFIG", "SET", "swim.min-sync-replicas", 1)
+    primary.call("CLIENT", "PAUSE", 60_000, "WRITE")
+    observer = connect(primary, "CLIENT CAPA unconfirmed-writes")
+    wait_until(lambda: observer.call("EXISTS", NEIGHBOUR) == 0, "the key has expired")
+    check(client.pipeline([["MULTI"], ["GET", KEY], ["EXEC"]])[-1] is None or not alive, "EXEC replies nil")
+
+
 def test_saves_and_commands_that_end_connections_are_refused(cluster):
     saves = "BGSAVE", "BGREWRITEAOF", "CONFIG SET maxmemory 0 appendonly yes"
     for command in *saves, "ACL LOAD", "ACL DELUSER x", "CLIENT KILL ID 1":

@@ -82,7 +82,7 @@ def test_exec_replies_nil_while_writes_are_paused(cluster):
     equal(cluster[0].call("GET", KEY), "0", "the value")
 
 
-def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster, runner):
+def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster):
     source, target, _ = cluster
     queued_before = before_exec(source)
     open_slot(SLOT, source, target)
@@ -91,7 +91,7 @@ def test_a_transaction_runs_where_its_keys_are_while_its_slot_moves(cluster, run
 
     split = before_exec(source, f"INCR {NEIGHBOUR}")
     move_key(NEIGHBOUR, source, target)
-    check(str(split.ask("EXEC")).startswith("TRYAGAIN" if runner == "server" else "EXECABORT"), "EXEC with keys on both sides")
+    check(str(split.ask("EXEC")).startswith("EXECABORT"), "EXEC with keys on both sides")
     left_behind = connect(source, f"WATCH {KEY}", "MULTI")
     move_key(KEY, source, target)
     equal([left_behind.ask("SET", KEY, "lost"), left_behind.ask("EXEC")], ["QUEUED", None], "replies after the key has moved")
@@ -120,6 +120,16 @@ def test_a_client_with_no_touch_follows_its_key_to_the_target(cluster, runner):
     move_key(KEY, source, target)
     equal(client.pipeline([["MULTI"], ["INCR", KEY], ["EXEC"]])[-1], None, "EXEC after the key has moved")
     check(str(client.ask("WATCH", KEY)).startswith("ASK"), "the next WATCH is redirected")
+    client = connect(target, "CLIENT NO-TOUCH on")
+    check(str(client.ask("WATCH", KEY)).startswith("MOVED"), "the target redirects a WATCH without ASKING")
+    at_target = client.pipeline([["ASKING"], ["WATCH", KEY], ["ASKING"], ["MULTI"], ["INCR", KEY], ["EXEC"]])[-1]
+    equal(at_target, [1 if cannot_look_up_keys else 2], "EXEC at the target")
+
+
+def test_no_touch_is_noticed_in_spite_of_a_zero_byte(cluster):
+    source, target, _ = cluster
+    open_slot(SLOT, source, target)
+    equal(source.connect().pipeline([["CLIENT", "NO-TOUCH", "on\0"], ["GET", KEY]]), ["OK", "0"], "the replies")
 
 
 def test_nothing_runs_if_the_server_ignores_the_failure_of_a_watch(cluster):

@@ -49,8 +49,9 @@ bool is_standing(std::string_view error) {
 }  // namespace
 
 std::string error_after_watch(const Verdict& verdict) {
-  const bool redirects = verdict.decision == core::Decision::moved || verdict.decision == core::Decision::ask;
-  return redirects ? std::string(discarded_prefix) + verdict.text : verdict.text;
+  const bool invites_retry = verdict.decision == core::Decision::moved ||
+                             verdict.decision == core::Decision::ask || verdict.text.starts_with("TRYAGAIN");
+  return invites_retry ? std::string(discarded_prefix) + verdict.text : verdict.text;
 }
 
 std::string changed_acl_text(std::string_view refusal) {

@@ -74,7 +74,8 @@ bool before_client(Filter& filter, const Call& call) {
   if (filter.foresee(call) == Access::Verdict::refused) return false;
   if (arguments.has(1, "pause")) filter.fence.pause_begins();
   if (bool& state = call.client.no_touch; arguments.has(1, "no-touch"))
-    state = arguments.has(2, "on") || (state && (call.client.in_transaction || !arguments.has(2, "off")));
+    state =
+        arguments.has_option(2, "on") || (state && (call.client.in_transaction || !arguments.has(2, "off")));
   // A server outside of cluster mode would send who can that to its primary by a name of its own.
   for (int i = 2; arguments.has(1, "capa") && i < arguments.count; ++i) {
     const bool confirmed = arguments.has(i, "confirmed-writes");
@@ -86,7 +87,7 @@ bool before_client(Filter& filter, const Call& call) {
     }
     if (confirmed) call.client.readonly = false;
     if (chooses) call.client.confirms = confirmed ? ClientState::Confirms::yes : ClientState::Confirms::no;
-    if (arguments.has(i, "redirect") && filter.table.policy.presents_cluster)
+    if (arguments.has_option(i, "redirect") && filter.table.policy.presents_cluster)
       filter.api.CommandFilterArgReplace(arguments.filter, i, filter.api.make("moved"));
   }
   filter.tracking.on_client(arguments.filter, call.client, arguments.count);

@@ -18,8 +18,8 @@ bool before_shutdown(Filter& filter, const Call& call) {
   constexpr int version_with_safe = 0x00090000;  // 9.0
   const bool knows_safe = filter.api.GetServerVersion() >= version_with_safe;
   for (int i = 1; i < call.arguments.count; ++i) {
-    force |= call.arguments.has(i, "force");
-    if (knows_safe && call.arguments.has(i, "safe")) {
+    force |= call.arguments.has_option(i, "force");
+    if (knows_safe && call.arguments.has_option(i, "safe")) {
       safe = true;
     } else {
       words.emplace_back(call.arguments[i]);

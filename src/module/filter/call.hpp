@@ -26,6 +26,10 @@ struct Arguments {
   String* at(int i) const { return list ? list[i] : api.CommandFilterArgGet(filter, i); }
   std::string_view operator[](int i) const { return api.text(at(i)); }
   bool has(int i, std::string_view word) const { return i < count && equal_ignoring_case((*this)[i], word); }
+  // The server compares options as C strings, so it ignores whatever follows a zero byte.
+  bool has_option(int i, std::string_view word) const {
+    return i < count && equal_ignoring_case((*this)[i].substr(0, (*this)[i].find('\0')), word);
+  }
   std::vector<std::string_view> words() const {
     std::vector<std::string_view> words;
     words.reserve(size());

@@ -155,8 +155,7 @@ Decision Router::decide_watched(const ClientState& client, std::string_view key,
 }
 
 // A replica tells READONLY clients where a key went, also who wants to write it.
-Decision Router::decide_by_keys(core::RouteQuery query, const core::KeysHere& keys, Instant now) {
-  if (api_.key_lookup == KeyLookup::approximate && keys.present > 0) return Decision::hold;
+Decision Router::decide_by_exact_keys(core::RouteQuery query, const core::KeysHere& keys, Instant now) {
   const Decision decision = core::decide_open(table_, query, keys, now);
   if (decision != Decision::moved || !query.readonly_client || !situation_.native_replica) return decision;
   query.write = false;
@@ -164,10 +163,20 @@ Decision Router::decide_by_keys(core::RouteQuery query, const core::KeysHere& ke
   return read == Decision::ask || read == Decision::tryagain ? read : decision;
 }
 
+// An approximate lookup also finds keys that have expired. If that could matter, the command is held, and is judged again later.
+Decision Router::decide_by_keys(const core::RouteQuery& query, const core::KeysHere& keys, Instant now) {
+  const Decision decision = decide_by_exact_keys(query, keys, now);
+  if (api_.key_lookup != KeyLookup::approximate || keys.present == 0) return decision;
+  core::KeysHere expired = keys;
+  expired.missing += std::exchange(expired.present, 0);
+  return decide_by_exact_keys(query, expired, now) == decision ? decision : Decision::hold;
+}
+
 bool Router::leaves_database(const Command& command, const Arguments& arguments) {
   if (api_.GetServerVersion() < several_databases) return false;
-  return command.special == Special::move || (command.special == Special::copy && arguments.has(3, "db") &&
-                                              arguments.count > 4 && arguments[4] != "0");
+  return command.special == Special::move ||
+         (command.special == Special::copy && arguments.has_option(3, "db") && arguments.count > 4 &&
+          arguments[4] != "0");
 }
 
 bool Router::holds(const Call& call) {

@@ -118,7 +118,8 @@ class Router {
   void visit_keys_by_server(const Arguments& arguments, Visit visit);
   void count_key(KeysHereCounter& counter, String* name);
   void count_keys(KeysHereCounter& counter, const Command& command, const Arguments& arguments);
-  core::Decision decide_by_keys(core::RouteQuery query, const core::KeysHere& keys, Instant now);
+  core::Decision decide_by_keys(const core::RouteQuery& query, const core::KeysHere& keys, Instant now);
+  core::Decision decide_by_exact_keys(core::RouteQuery query, const core::KeysHere& keys, Instant now);
   // Its other key is in another database, where the server does not look while the slot is open.
   bool leaves_database(const Command& command, const Arguments& arguments);
   // The error for a decision other than serve.

@@ -19,7 +19,8 @@ void Watches::on_watch(const Call& call, bool is_for_reading, bool module_runs) 
   const int database = table_.policy.has_all_databases ? database_of(api_, call.client.id) : 0;
   for (int i = 1; i < call.arguments.count; ++i) {
     Name name{database, call.arguments[i]};
-    const WatchedKey watched{call.asking, is_for_reading, module_runs && exists(name, false)};
+    const WatchedKey watched{call.asking, is_for_reading,
+                             module_runs ? std::optional(exists(name, false)) : std::nullopt};
     watch.keys.emplace(std::move(name), watched);
   }
 }
@@ -69,7 +70,10 @@ bool Watches::is_intact(const ClientState& client, bool write, Instant now) {
   const Watch* watch = find(client);
   if (watch == nullptr || is_interrupted(client, write, now)) return false;
   for (const auto& [name, watched] : watch->keys) {
-    if (!exists(name, true) && watched.existed) return false;
+    if (exists(name, true)) continue;
+    // If the key is still stored, it has expired, and that may have happened after WATCH.
+    const KeyLookupScope stored(api_, KeyLookup::approximate);
+    if (watched.existed ? *watched.existed : exists(name, false)) return false;
   }
   return !list_client(api_, ctx_, client.id).watch_has_failed;
 }

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -41,7 +42,7 @@ class Watches {
   struct WatchedKey {
     bool asking = false;
     bool is_for_reading = false;
-    bool existed = false;  // It is only known if the module is going to run the transaction.
+    std::optional<bool> existed;  // It is only known if the module was going to run the transaction.
   };
   using Name = std::pair<int, std::string>;  // a database and a key
   struct Watch {
