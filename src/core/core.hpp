@@ -73,7 +73,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   DataPolicy policy() const { return slots ? cluster_policy : set_policy; }  // unless CLUSTER ENABLE was run
   std::uint16_t sentinel_port = 0, announce_sentinel_port = 0;               // only told to the others
   std::vector<std::string> warnings;  // about the configuration, for SWIM.STATUS
-  std::string migration_obstacle;     // If it is not empty, it says why no migration may begin here.
+  std::string migration_obstacle;     // If it is not empty, it says why no slots may migrate from here.
   std::vector<std::string> modules;   // the names of all loaded modules, including this one
   std::vector<std::string> modules_in_cluster;  // those of the others that find the cluster
   std::string server_version;

@@ -12,6 +12,8 @@
 #include "module/commands/carry_out.hpp"
 #include "module/config/configs.hpp"
 #include "module/host.hpp"
+#include "module/loader/blocked_calls.hpp"
+#include "module/loader/client_api.hpp"
 #include "module/loader/loader.hpp"
 #include "module/requirements.hpp"
 #include "module/server_api/other_modules.hpp"
@@ -92,7 +94,10 @@ void on_beat(Ctx* ctx, ServerEvent, std::uint64_t, void*) {
 void on_client(Ctx*, ServerEvent, std::uint64_t what, void* data) {
   const auto id = static_cast<const ClientInfo*>(data)->id;
   if (what == event::client_connected) host().client_connected(id);
-  if (what == event::client_disconnected) host().client_gone(id);
+  if (what != event::client_disconnected) return;
+  host().client_gone(id);
+  end_blocked_calls(id);
+  forget_module_user(id);
 }
 void on_command_result(Ctx*, ServerEvent, std::uint64_t, void* data) {
   if (loaded->host) host().command_ran(*static_cast<const CommandResult*>(data));  // not while it is made
@@ -107,7 +112,6 @@ int on_notification(Ctx* ctx, int type, const char*, String* key) {
     if (host().routing().policy.counts_keys_by_slot)
       host().keyspace().added(loaded->api.text(key), loaded->api.GetSelectedDb(ctx));
   } else {
-    if ((type & (notify::expired | notify::evicted | notify::stream)) == 0) ++host().filter().counters.writes;
     host().key_written(ctx, key, (type & notify::evicted) != 0);
   }
   return api_ok;

@@ -68,27 +68,30 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
       core_(settings_.for_core(), keys_.counts(), runtime::instant_now(), seeded()),
       engine_(api, ctx, log_, [this] { loop_.wake(); }),
       fence_(api, ctx, clients_, log_),
-      filter_(api, ctx, commands_, all_special_commands(), clients_, core_.routing(), situation_, fence_,
-              access_, names_,
-              {[this](const ClientState& client) {
-                 return core_.may_feed(runtime::instant_now(), engine_.followers.address_of(client.id));
-               },
-               [this](const ClientState& client) { return blocking_.has_room(client); },
-               [this](std::string_view key) { keys_.touched(key); },
-               [this](String** words, bool shard) { return publications_.publishes_now(words, shard); },
-               [this](std::uint64_t client) { usage_.before_command(client); },
-               [this](core::Slot slot, bool write) { return confirmations_.lets_through(slot, write); },
-               [this](std::uint64_t client, std::string_view what, std::string_view value) {
-                 if (engine_.followers.says(client, what, value)) confirmations_.answered();
-               },
-               [this](std::string_view key) { return held_.arrives(key); },
-               [this] { return graceful_.state() == GracefulEnd::State::handing_over; },
-               [this] { announce_script(); },
-               [this](core::Slot slot) { return listings_.all_keys(slot, runtime::instant_now()); },
-               [this](core::Slot slot) {
-                 if (confirmations_.watches() && !situation_.native_replica) confirmations_.wrote(slot);
-               },
-               [this](const std::string& module) { return core_.module_missing_at_replica({module}); }}),
+      filter_(
+          api, ctx, commands_, all_special_commands(), clients_, core_.routing(), situation_, fence_, access_,
+          names_,
+          {[this](const ClientState& client) {
+             return core_.may_feed(runtime::instant_now(), engine_.followers.address_of(client.id));
+           },
+           [this](const ClientState& client) { return blocking_.has_room(client); },
+           [this](std::string_view key) { keys_.touched(key); },
+           [this](String** words, bool shard) { return publications_.publishes_now(words, shard); },
+           [this](std::uint64_t client) { usage_.before_command(client); },
+           [this](core::Slot slot, bool write) { return confirmations_.lets_through(slot, write); },
+           [this](std::uint64_t client, std::string_view what, std::string_view value) {
+             if (engine_.followers.says(client, what, value)) confirmations_.answered();
+           },
+           [this](std::string_view key) { return held_.arrives(key); },
+           [this] { return graceful_.state() == GracefulEnd::State::handing_over; },
+           [this] { announce_script(); },
+           [this](core::Slot slot) { return listings_.all_keys(slot, runtime::instant_now()); },
+           [this](core::Slot slot) {
+             if (confirmations_.watches() && !situation_.native_replica) confirmations_.wrote(slot);
+           },
+           [this](const std::optional<std::string>& module) {
+             return core_.module_missing_at_replica(module ? std::vector{*module} : settings_.module_names());
+           }}),
       run_as_(api, filter_, names_, commands_, clients_, waiting_, callbacks.late_reply),
       detached_(api, ctx, run_as_, waiting_, callbacks.run_due),
       transactions_(api, run_as_, detached_, filter_, access_, clients_, settings_),

@@ -193,7 +193,6 @@ def test_mistakes_end_the_start_with_their_cause():
         (through_loader("missing.so"), "missing.so: cannot open"),
         (through_loader("libm.so.6"), "it is not a module"),
         (through_loader(MODULE), "cannot load itself"),
-        (through_loader(SEARCH, "no-failover"), "SetClusterFlags), which is not supported"),
         (f'{copy} load "{SEARCH}"', "name the same one on both lines"),
     ]:
         check_does_not_start(single(config={"loadmodule": line}), reason)
@@ -212,7 +211,9 @@ def test_loading_and_unloading_at_run_time():
         check_finds_cluster(server)
         server.call("MODULE", "UNLOAD", "search")
         check(isinstance(server.ask("FIND.CLUSTER"), RespError), "its commands are gone")
-    check(isinstance(server.ask("MODULE", "LOAD", MODULE, "load", SEARCH, "no-failover"), RespError), "SetClusterFlags")
+    server.call("MODULE", "LOAD", MODULE, "load", SEARCH, "no-failover")
+    check("ignores SetClusterFlags" in server.log(), "the log warns")
+    server.call("MODULE", "UNLOAD", "search")
     check(isinstance(server.ask("MODULE", "UNLOAD", "swim"), RespError), "this module stays")
     server.call("MODULE", "LOAD", SEARCH)
     check(isinstance(server.ask("MODULE", "LOAD", MODULE, "load", SEARCH), RespError), "it is loaded already")

@@ -10,6 +10,7 @@ from expect import MODULE, check, check_error, equal, wait_until
 from guest_modules import UNUSUAL, through_loader
 from harness import main
 from resp import RespError, slot_of
+from test_migrate_slots import hold, migrate, wait_ended, wait_state
 from test_moving_keys import open_slot
 
 pytestmark = pytest.mark.also_on("8")
@@ -104,11 +105,11 @@ def test_a_module_sees_the_client_and_the_transaction_of_a_confirmed_command(lin
         equal(*first.connect().pipeline([*before, ["ODD.WHO", HERE], ["CLIENT", "ID"]])[-2:], "the id of its client")
 
 
-def test_a_command_does_not_wait_for_keys_in_a_transaction(runner_config):
+def test_a_command_does_not_wait_in_a_transaction(runner_config):
     client = two_shards(config=runner_config)[0].connect(timeout_s=30)
-    waits = [["MULTI"], ["ODD.POP", HERE], ["ODD.BPOP", HERE], ["RPUSH", HERE, "stays"], ["EXEC"]]
+    waits = [["MULTI"], ["ODD.POP", HERE], ["ODD.BPOP", HERE], ["ODD.SOON", "DEL", HERE], ["RPUSH", HERE, "stays"], ["EXEC"]]
     *refusals, length = client.pipeline(waits)[-1]
-    equal([str(refusal) for refusal in refusals], ["ERR Blocking module command called from transaction"] * 2, "the replies")
+    equal([str(refusal) for refusal in refusals], ["ERR Blocking module command called from transaction"] * 3, "the replies")
     equal([length, client.call("LLEN", HERE)], [1, 1], "the length of the list")
 
 
@@ -275,8 +276,41 @@ def test_a_confirmed_command_takes_nothing_after_its_client_has_left(line, comma
         wait_for_blocked_clients(server, count)
     leaving.close()
     wait_for_blocked_clients(server, 1)
+    equal(server.call("ODD.LEFT"), 1, "the calls of the disconnect callback")
     server.call("RPUSH", HERE, "first", "second")
     equal([staying.read(), server.call("LRANGE", HERE, 0, -1)], ["first", ["second"]], "the reply and the list")
+
+
+@only_with_module
+def test_nothing_is_left_of_confirmed_commands_whose_clients_have_disconnected():
+    server = two_shards(config={"swim.min-sync-replicas": 1})[0]
+    wait_until(lambda: server.call("DEL", HERE) == 0, "a confirmed write")
+    for command in ("ODD.POP", HERE), ("ODD.SETLATE", HERE, "late"):
+        client = server.connect()
+        client.send(command)
+        wait_for_blocked_clients(server, 1)
+        client.close()
+        wait_for_blocked_clients(server, 0)
+    equal([server.call("ODD.LEFT"), server.call("ODD.RELEASE")], [2, 1], "the disconnections, and the waits that the module ends")
+    wait_until(lambda: server.fields("INFO", "clients")["total_blocking_keys"] == "0", "the wait for the key has ended")
+    equal(server.call("EXISTS", HERE), 0, "nothing was written")
+
+
+def test_a_transaction_does_not_wait_if_a_module_writes_in_a_notification(runner_config):
+    server = two_shards(f"{UNUSUAL} counts", runner_config)[0]
+    server.call("XGROUP", "CREATE", HERE, "group", "$", "MKSTREAM")
+    read = ["XREADGROUP", "GROUP", "group", "newcomer", "BLOCK", 0, "STREAMS", HERE, ">"]
+    equal(server.connect(timeout_s=30).pipeline([["MULTI"], read, ["EXEC"]])[-1], [None], "the reply")
+
+
+@pytest.mark.module_only("it is about this module's migrations")
+def test_a_migration_fails_if_an_unlisted_module_is_loaded_meanwhile():
+    source, target = cluster = Cluster(2, config={"enable-module-command": "yes"}).start()
+    cluster.create_small([source, target], [])
+    hold(cluster, "PREVENT-PAUSE", True)
+    wait_state(source, name := migrate(source, target, (0, 0)), "waiting-to-pause")
+    source.call("MODULE", "LOAD", UNUSUAL)
+    check("swim.migratable-modules" in wait_ended(source, name, "failed")["message"], "the reason")
 
 
 @only_with_module

@@ -24,6 +24,10 @@ def start(*lines):
     return cluster
 
 
+def dump_of(server):
+    return bytes(server.call("EVAL", "return {string.byte(redis.call('DUMP', KEYS[1]), 1, -1)}", 1, KEY))
+
+
 def failure_of_migration(source, target):
     failed = wait_ended(source, migrate(source, target, (slot_of(KEY), slot_of(KEY))), "failed")
     equal(source.call("EXISTS", KEY), 1, "the key stays at the source")
@@ -55,25 +59,26 @@ def test_a_migration_fails_if_a_replica_of_the_target_lacks_the_module():
 
 
 def test_a_write_is_not_confirmed_by_a_replica_that_lacks_its_module():
-    _, primary, _ = start(TYPED, TYPED, None)
+    source, primary, _ = start(TYPED, TYPED, None)
     client = primary.connect(timeout_s=30)
     client.call("CLIENT", "CAPA", "confirmed-writes")
     wait_until(lambda: client.call("SET", "{a}first", 1), "a confirmed write of a built-in type")
     check_error(client.ask("DOC.NEW", "{a}value"), "NOREPLICAS the module 'typed' is not loaded on the replica")
     check_error(client.pipeline([["MULTI"], ["DOC.NEW", "{a}value"], ["EXEC"]])[-1], "EXECABORT")
     check_error(client.ask("EVAL", "return redis.call('DOC.NEW', KEYS[1])", 1, "{a}value"), "NOREPLICAS the module 'typed'")
+    check_error(client.ask("RESTORE", "{a}value", 0, dump_of(source)), "NOREPLICAS the module 'typed'")
     equal(client.call("EXISTS", "{a}value"), 0, "nothing was written")
 
 
 def test_a_script_that_waits_for_replicas_does_not_restore_such_a_value():
     source, target, _ = start(TYPED, REFUSING, REFUSING)
-    payload = source.call("EVAL", "return {string.byte(redis.call('DUMP', KEYS[1]), 1, -1)}", 1, KEY)
+    payload = dump_of(source)
     client = target.connect(timeout_s=30)
     client.call("CLIENT", "CAPA", "confirmed-writes")
     wait_until(lambda: client.call("SET", "{a}first", 1), "a confirmed write")
-    script = ["EVAL", "return redis.pcall('RESTORE', KEYS[1], 0, ARGV[1])", 1, "{a}copy", bytes(payload)]
+    script = ["EVAL", "return redis.pcall('RESTORE', KEYS[1], 0, ARGV[1])", 1, "{a}copy", payload]
     check_error(client.ask(*script), "ERR RESTORE of a module's value")
-    transaction = [["MULTI"], ["EVAL", "return 1", 0], ["RESTORE", "{a}copy", 0, bytes(payload)], ["EXEC"]]
+    transaction = [["MULTI"], ["EVAL", "return 1", 0], ["RESTORE", "{a}copy", 0, payload], ["EXEC"]]
     check_error(client.pipeline(transaction)[-1][1], "ERR RESTORE of a module's value")
 
 

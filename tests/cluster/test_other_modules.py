@@ -182,6 +182,10 @@ def test_writes_of_a_modules_user_wait_for_a_replica():
         cluster.create_small([primary], [(replica, primary) for replica in replicas])
         client = visitor(primary, "~*", "+@all")
         wait_until(lambda: client.call("SET", HERE, 1), "a confirmed write")
+        script = ["EVAL", "return redis.call('INCR', KEYS[1])", 1, HERE]
+        equal([client.ask(*script), client.pipeline([["MULTI"], script, ["EXEC"]])[-1]], [2, [3]], "the replies of scripts")
+        denied = visitor(primary, "~*", "+@all", "-incr").ask(*script)
+        check("no permissions" in str(denied), f"a script keeps to the user's rules: {denied}")
         for replica in replicas:
             replica.call("CONFIG", "SET", "masterauth", "wrong")
         primary.call("CLIENT", "KILL", "TYPE", "REPLICA")

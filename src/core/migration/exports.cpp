@@ -82,6 +82,7 @@ void Exports::step_open(const JobId& id, const ExportRegister& reg, Job& job) {
       }).any())
     job.fail("slots of it are not this shard's any more");
   if (view_.members_of(reg.target).empty()) job.fail("the target shard is gone");
+  if (!settings_.migration_obstacle.empty()) job.fail(settings_.migration_obstacle);
   if (job.puller.is_nil() && !local_.has_live_member(reg.target))
     job.fail("Unable to connect to target node: Connection refused, nobody of its shard is alive");
   if (now_ >= job.heard_at + settings_.migration_silence)

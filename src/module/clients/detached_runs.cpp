@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "module/loader/client_api.hpp"
 #include "module/server_api/databases.hpp"
 
 namespace vswim::module {
@@ -59,12 +60,12 @@ void DetachedRuns::due(Ctx* timer, void* data) {
 
 DetachedRuns::Reply DetachedRuns::perform(Ctx* timer, Run& run) {
   String* name = api_.GetClientUserNameById(ctx_, run.client);
-  User* user = name ? api_.GetModuleUserFromUserName(name) : nullptr;
+  User* acl_user = name ? api_.GetModuleUserFromUserName(name) : nullptr;
+  User* user = name && !acl_user ? module_user_of(run.client) : acl_user;
   if (name) api_.FreeString(ctx_, name);
   if (!user) {
     return [this](Ctx* ctx) {
-      return api_.ReplyWithError(
-                 ctx, "NOPERM the user of this connection is gone, or belongs to another module") == api_ok;
+      return api_.ReplyWithError(ctx, "NOPERM the user of this connection is gone") == api_ok;
     };
   }
   api_.SetContextUser(timer, user);
@@ -72,7 +73,7 @@ DetachedRuns::Reply DetachedRuns::perform(Ctx* timer, Run& run) {
   run_as_.act_for(run.client, run.resp3);
   Reply reply = run.work(timer);
   run_as_.act_for_nobody();
-  api_.FreeModuleUser(user);
+  if (acl_user) api_.FreeModuleUser(acl_user);
   return reply;
 }
 

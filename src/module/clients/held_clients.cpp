@@ -165,15 +165,19 @@ bool HeldClients::reads_what_lasts(Held& held) const {
          lasts(filter_.router.slots_of(*command, {api_, nullptr, count, words.data()}).slot);
 }
 
-std::string HeldClients::why_unconfirmable(const Held& held) {
+std::string HeldClients::why_unconfirmable(Held& held) {
   if (lacks_replicas(held)) return Confirmations::refused_text;
-  const auto refusal_of = [&](const Command* command) {
-    return command != nullptr && command->of_module ? filter_.why_unconfirmable(*command) : "";
+  if (!filter_.situation.beside_others) return "";
+  const auto refusal_of = [&](const Command* command, const Arguments& arguments) {
+    return command != nullptr ? filter_.why_unconfirmable(*command, arguments) : "";
   };
-  const auto& words = held.words.list;
-  if (!words.empty()) return refusal_of(run_as_.find(words.data(), static_cast<int>(words.size())));
-  for (const auto& entry : filter_.queues.of(held.client).commands) {
-    if (std::string refusal = refusal_of(entry.command); !refusal.empty()) return refusal;
+  auto& words = held.words.list;
+  if (const int count = static_cast<int>(words.size()); count > 0)
+    return refusal_of(run_as_.find(words.data(), count), {api_, nullptr, count, words.data()});
+  CommandQueue& queue = filter_.queues.of(held.client);
+  for (const auto& entry : queue.commands) {
+    if (std::string refusal = refusal_of(entry.command, queue.arguments_of(api_, entry)); !refusal.empty())
+      return refusal;
   }
   return "";
 }

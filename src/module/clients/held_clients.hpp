@@ -74,7 +74,7 @@ class HeldClients {
   void note_reads(Held& held);
   bool confirms(Held& held) const;
   bool reads_what_lasts(Held& held) const;
-  std::string why_unconfirmable(const Held& held);
+  std::string why_unconfirmable(Held& held);
   bool lacks_replicas(const Held& held);
   bool takes_fewer(const Held& held) const;
   bool run(Ctx* ctx, Held& held);

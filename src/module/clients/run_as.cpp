@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "module/filter/command_keys.hpp"
+#include "module/loader/blocked_calls.hpp"
+#include "module/loader/client_api.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {
@@ -42,15 +44,12 @@ const Command* RunAs::find(String* const* arguments, int count) const {
 }
 
 CallReply* RunAs::call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go) {
-  ClientInfo client;
-  const std::uint64_t id = filter_.situation.beside_others && outer_ == nullptr ? client_of(ctx) : 0;
-  const bool names_client = id != 0 && api_.GetClientInfoById(&client, id) == api_ok;
-  if (names_client) api_.served_client = &client;
+  const ServedClientScope served(api_,
+                                 filter_.situation.beside_others && outer_ == nullptr ? client_of(ctx) : 0);
   Ctx* before = std::exchange(outer_, outer_ ? outer_ : ctx);
   CallReply* reply =
       filter_.call_for_client(ctx, format, {arguments, static_cast<std::size_t>(count)}, let_go);
   outer_ = before;
-  if (names_client) api_.served_client = nullptr;
   return reply;
 }
 
@@ -67,17 +66,12 @@ Answer RunAs::answer_of(Ctx* ctx, CallReply* reply) {
   return next.error().empty() ? Answer(api_, nullptr) : std::move(next);
 }
 
-// A blocking command that has not replied is waiting for data, unless it has written.
-bool RunAs::is_delayed_by_module(std::uint64_t writes_before) const {
-  return filter_.situation.beside_others && filter_.counters.writes != writes_before;
-}
-
-// Another module may delay the reply to a write, and the server crashes unless the call allows that. If nothing was written, the
+// Another module may delay the reply to a write, and the server crashes unless the call allows that. If no module has done so, the
 // command itself has begun to wait, so it is called again in a way that forbids that.
 Answer RunAs::call_without_waiting(Ctx* ctx, const std::string& format, String** arguments, int count) {
-  const std::uint64_t writes = filter_.counters.writes;
+  const std::uint64_t blocked = blocked_call_count();
   CallReply* reply = call(ctx, (format + "K").c_str(), arguments, count);
-  if (api_.CallReplyType(reply) == reply_type::promise && !is_delayed_by_module(writes)) {
+  if (api_.CallReplyType(reply) == reply_type::promise && blocked_call_count() == blocked) {
     api_.CallReplyPromiseAbort(reply, nullptr);
     api_.FreeCallReply(reply);
     reply = call(ctx, format.c_str(), arguments, count);
@@ -191,9 +185,9 @@ Answer RunAs::run_in_server(Ctx* ctx, String** arguments, int count) {
 }
 
 Answer RunAs::execute_or_wait(Ctx* ctx, String** arguments, int count) {
-  const std::uint64_t writes = filter_.counters.writes;
+  const std::uint64_t blocked = blocked_call_count();
   CallReply* reply = call(ctx, Format().add("v!EMSK").add(protocol()).c_str(), arguments, count);
-  const bool waits = api_.CallReplyType(reply) == reply_type::promise && !is_delayed_by_module(writes);
+  const bool waits = api_.CallReplyType(reply) == reply_type::promise && blocked_call_count() == blocked;
   return waits ? Answer(api_, reply) : answer_of(ctx, reply);
 }
 

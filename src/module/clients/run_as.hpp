@@ -92,7 +92,6 @@ class RunAs {
  private:
   CallReply* call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go = false);
   Answer call_without_waiting(Ctx* ctx, const std::string& format, String** arguments, int count);
-  bool is_delayed_by_module(std::uint64_t writes_before) const;
   Answer answer_of(Ctx* ctx, CallReply* reply);
   Answer late_answer(Ctx* ctx, CallReply* promise) const;
   // The server checks role, disk and replicas only in its script mode, which refuses what scripts may not run.

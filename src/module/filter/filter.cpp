@@ -6,6 +6,7 @@
 #include "base/text.hpp"
 #include "core/registers/metadata.hpp"
 #include "module/filter/cluster_forms.hpp"
+#include "module/keyspace/module_values.hpp"
 #include "module/server_api/answer.hpp"
 #include "runtime/node.hpp"
 
@@ -148,10 +149,16 @@ void Filter::note_write_of_module(const Command& command, const Arguments& argum
   for (const String* key : router.keys_of(*part, arguments)) hooks.may_change(core::key_slot(api.text(key)));
 }
 
-std::string Filter::why_unconfirmable(const Command& command) const {
-  const auto found = situation.module_of_write.find(command.name);
-  const std::string missing =
-      found == situation.module_of_write.end() ? "" : hooks.missing_at_replica(found->second);
+std::string Filter::why_unconfirmable(const Command& command, const Arguments& arguments) const {
+  std::string missing;
+  if (command.special == Special::import_keys) {
+    // The server does not tell which module a data type belongs to.
+    if (arguments.count > 3 && !module_type_in(arguments[3]).empty())
+      missing = hooks.missing_at_replica(std::nullopt);
+  } else if (const auto found = situation.module_of_write.find(command.name);
+             found != situation.module_of_write.end()) {
+    missing = hooks.missing_at_replica(found->second);
+  }
   return missing.empty() ? "" : "NOREPLICAS " + missing;
 }
 
@@ -159,7 +166,7 @@ bool Filter::refuses_unconfirmable(const Command& command, const Arguments& argu
   const ClientState* client = clients_.find(inner.running_client());
   const Command* part = command.container ? router.subcommand(command, arguments) : &command;
   const std::string refusal =
-      client != nullptr && part != nullptr && confirms(*client) ? why_unconfirmable(*part) : "";
+      client != nullptr && part != nullptr && confirms(*client) ? why_unconfirmable(*part, arguments) : "";
   if (!refusal.empty()) inner.refuse(arguments, refusal);
   return !refusal.empty();
 }
@@ -263,8 +270,7 @@ Instant Filter::time_for(const CommandQueue& queue) {
 static bool is_set_with_get(const Call& call) {
   if (call.command.name != "set") return false;
   for (int i = 3; i < call.arguments.count; ++i) {
-    // The server compares options as C strings, so it ignores whatever follows a zero byte.
-    if (equal_ignoring_case(call.arguments[i].substr(0, 3), "get")) return true;
+    if (call.arguments.has_option(i, "get")) return true;
   }
   return false;
 }

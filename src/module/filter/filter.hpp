@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <set>
 #include <span>
 #include <utility>
@@ -45,13 +46,11 @@ class Filter {
     std::function<std::vector<std::string>(core::Slot)> keys_of_slot;
     std::function<void(core::Slot)>
         may_change;  // Confirmed reads of this slot have to wait for the replicas.
-    std::function<std::string(const std::string& module)>
-        missing_at_replica;  // Returns a sentence, or nothing.
+    // It returns a sentence if a replica lacks that module, or without a name, any module of this server.
+    std::function<std::string(const std::optional<std::string>& module)> missing_at_replica;
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
-    // Those that raised a notification. Streams do not count, because XREADGROUP may create a consumer and then wait.
-    std::uint64_t writes = 0;
     std::uint64_t evicted = 0;  // clients, for what they had queued in MULTI
   };
 
@@ -105,7 +104,7 @@ class Filter {
   // without a notification.
   void note_effects(const Command& command, const Arguments& arguments);
   // A replica skips the commands of a module that it lacks, and acknowledges them all the same. Returns an error, or nothing.
-  std::string why_unconfirmable(const Command& command) const;
+  std::string why_unconfirmable(const Command& command, const Arguments& arguments) const;
   // Whether the server will run what concerns the connection itself. Asked before that is noted of a client; what else
   // the server has against commands it has not against these.
   Access::Verdict foresee(const Call& call);

@@ -1,6 +1,5 @@
-// The functions by which a module learns about its client, and blocks it. When this module runs a client's command, the server
-// knows only of a call, which has no transaction and never disconnects. These substitutes act as if the server ran the command.
-// All other modules get them, with or without the loader.
+// The functions by which a module learns about its client. When this module runs a client's command, the server knows only of a call.
+// These substitutes answer as if the server ran the command. All other modules get them, with or without the loader.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +13,28 @@ Substitutes client_functions();
 
 int context_flags(Ctx* ctx);
 int client_info(ClientInfo* info, std::uint64_t id);
+const ClientInfo*
+served_client();  // It is null unless this module is running a client's command on this thread.
+bool runs_in_transaction();
+
+// The user of another module as which this client has logged in last, or null. The server cannot find such users by name.
+User* module_user_of(std::uint64_t client);
+void forget_module_user(std::uint64_t client);
+
+// While it exists, other modules are told that this client has sent the command. The id 0 changes nothing.
+class ServedClientScope {
+ public:
+  ServedClientScope(const Api& api, std::uint64_t client);
+  ~ServedClientScope() { api_.served_client = before_; }
+  ServedClientScope(const ServedClientScope&) = delete;
+  ServedClientScope& operator=(const ServedClientScope&) = delete;
+  bool is_connected() const { return api_.served_client == &info_; }
+
+ private:
+  const Api& api_;
+  const ClientInfo* before_;
+  ClientInfo info_;
+};
 
 // While it exists, other modules are told that they run in a transaction.
 class TransactionScope {

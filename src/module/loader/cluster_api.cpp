@@ -107,10 +107,9 @@ int publish_message(Ctx* ctx, String* channel, String* message) {
   return (shard ? server().PublishMessageShard : server().PublishMessage)(ctx, channel, message);
 }
 
+// The module cannot be refused, because the server would keep the timers and threads that its OnLoad has started.
 void set_cluster_flags(Ctx* ctx, std::uint64_t flags) {
-  Guest* guest = guests().of(ctx);
-  if (guest == nullptr || flags == 0) return;
-  guest->sets_cluster_flags = true;
+  if (flags == 0) return;
   server().Log(ctx, "warning", "valkey-swim ignores SetClusterFlags: failover and redirection stay on");
 }
 

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "module/loader/blocked_calls.hpp"
 #include "module/loader/client_api.hpp"
 #include "module/loader/cluster_api.hpp"
 #include "module/loader/guests.hpp"
@@ -51,16 +52,19 @@ int find_for_guest(const char* name, void* target) {
   unprefixed.remove_prefix(unprefixed.find('_') + 1);
   substitute(loading_functions, unprefixed, target);
   substitute(client_functions(), unprefixed, target);
+  substitute(blocking_functions(), unprefixed, target);
   if (guests().find_cluster()) substitute(cluster_functions(), unprefixed, target);
   return api_ok;
 }
 
 void give_client_functions_to_all() {
-  for (const Substitute& candidate : client_functions()) {
-    const std::string name = "ValkeyModule_" + std::string(candidate.name);
-    void* original = nullptr;
-    if (guests().find_in_server(name.c_str(), static_cast<void*>(&original)) == api_ok)
-      replace_api_pointers(server(), name, original, candidate.function);
+  for (const Substitutes substitutes : {client_functions(), blocking_functions()}) {
+    for (const Substitute& candidate : substitutes) {
+      const std::string name = "ValkeyModule_" + std::string(candidate.name);
+      void* original = nullptr;
+      if (guests().find_in_server(name.c_str(), static_cast<void*>(&original)) == api_ok)
+        replace_api_pointers(server(), name, original, candidate.function);
+    }
   }
 }
 

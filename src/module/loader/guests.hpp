@@ -33,7 +33,6 @@ struct Guest {
   Ctx* ctx = nullptr;            // It is null until the guest is loaded.
   bool shares_api =
       false;  // It calls the API through pointers that belong to the server, and that other modules set too.
-  bool sets_cluster_flags = false;
   std::map<std::uint8_t, MessageReceiver> receivers;
   std::deque<std::pair<NodeId, ModuleMessage>> inbox;  // Each message has a timer.
 };

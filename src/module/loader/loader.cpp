@@ -91,12 +91,10 @@ std::string start(const Api& api, Ctx* ctx, Guest& guest, std::span<String*> arg
   const int status = on_load(ctx, arguments.data(), static_cast<int>(arguments.size()));
   find = guests().find_in_server;
   if (status == api_err) return "its initialization failed";
-  if (guest.module == nullptr || guest.sets_cluster_flags) {
+  if (guest.module == nullptr) {
     call_on_unload(guest, ctx);
     guest.library = nullptr;  // Its threads may still run, so it stays open.
-    return guest.sets_cluster_flags ? "it turns off the cluster's failover or redirection (SetClusterFlags), "
-                                      "which is not supported"
-                                    : "the loader does not work with this release of the server";
+    return "the loader does not work with this release of the server";
   }
   guest.ctx = api.GetDetachedThreadSafeContext(ctx);
   guest.shares_api = uses_shared_api(api, guest.library) && reports_cluster(*shared_api_pointer(api));

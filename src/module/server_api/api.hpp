@@ -233,6 +233,9 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(BlockedClient*, BlockClient, (Ctx*, CommandFunction, CommandFunction, FreeFunction, long long))          \
   X(int, UnblockClient, (BlockedClient*, void*))                                                             \
   X(void, SignalKeyAsReady, (Ctx*, String*))                                                                 \
+  X(int, AbortBlock, (BlockedClient*))                                                                       \
+  X(void*, BlockClientGetPrivateData, (BlockedClient*))                                                      \
+  X(int, AuthenticateClientWithUser, (Ctx*, User*, void*, void*, std::uint64_t*))                            \
   X(void*, GetBlockedClientPrivateData, (Ctx*))                                                              \
   X(void, SetDisconnectCallback, (BlockedClient*, DisconnectFunction))                                       \
   X(int, RegisterInfoFunc, (Ctx*, InfoFunction))                                                             \

@@ -53,6 +53,7 @@ using Receiver = void (*)(Ctx*, const char*, std::uint8_t, const unsigned char*,
   X(BlockedClient*, BlockClient, (Ctx*, CommandFunction, CommandFunction, void (*)(Ctx*, void*), long long)) \
   X(BlockedClient*, BlockClientOnKeys,                                                                       \
     (Ctx*, CommandFunction, CommandFunction, void*, long long, String**, int, void*))                        \
+  X(void, SetDisconnectCallback, (BlockedClient*, void (*)(Ctx*, BlockedClient*)))                           \
   X(int, AvoidReplicaTraffic, ())                                                                            \
   X(int, UnblockClient, (BlockedClient*, void*))                                                             \
   X(void*, GetBlockedClientPrivateData, (Ctx*))                                                              \

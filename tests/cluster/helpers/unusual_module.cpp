@@ -1,9 +1,10 @@
 // A module for tests only, which uses the parts of the module API that act outside of a client's command.
 //
-//   loadmodule unusual_module.so [prefix|guard|delay|ranges]
+//   loadmodule unusual_module.so [prefix|guard|delay|ranges|counts]
 //                                "prefix": a command filter puts "{b}" before the key of SET and GET
 //                                "guard": AUTH is refused, even with the right password
 //                                "delay": the reply to a command that deletes a key comes late, as with valkey-search
+//                                "counts": each expiry and each change of a stream increments the key {b}events
 //   ODD.FLAGS key                a write that replies with the flags of its context
 //   ODD.WHO key                  a write that replies with the id of its client, if it can look that client up
 //   ODD.TRY key                  calls SET, and replies whether the call has returned anything
@@ -15,6 +16,7 @@
 //   ODD.POP key                  waits for an element of a list, and is not declared as blocking
 //   ODD.BPOP key                 the same, but it is declared as blocking
 //   ODD.SOON command key word... blocks for a few milliseconds, and calls the command only when it replies
+//   ODD.LEFT                     how many clients have disconnected from ODD.SETLATE, ODD.POP or ODD.BPOP
 //   ODD.AVOIDS                   the result of AvoidReplicaTraffic
 //   ODD.SPAWN                    lists the descriptors of a program that it starts by system() in the file "descriptors"
 //   ODD.YIELD key ms             yields for that time, and then writes "done"
@@ -33,7 +35,7 @@
 namespace {
 
 std::vector<BlockedClient*> unreleased;
-long long ended_children = 0, last_ranges = 0;
+long long ended_children = 0, left_clients = 0, last_ranges = 0;
 
 std::vector<std::string> texts_of(String** words, int count) {
   std::vector<std::string> texts;
@@ -86,11 +88,24 @@ int store(Ctx* ctx, String* name, const std::string& text) {
   return ValkeyModule_ReplyWithSimpleString(ctx, "OK");
 }
 
+BlockedClient* counting_disconnections(BlockedClient* client) {
+  ValkeyModule_SetDisconnectCallback(client, [](Ctx*, BlockedClient*) { ++left_clients; });
+  return client;
+}
+
+int tell_left(Ctx* ctx, String**, int) { return ValkeyModule_ReplyWithLongLong(ctx, left_clients); }
+
+int count_event(Ctx* ctx, int, const char*, String*) {
+  CallReply* reply = ValkeyModule_Call(ctx, "INCR", "!c", "{b}events");
+  if (reply != nullptr) ValkeyModule_FreeCallReply(reply);
+  return 0;
+}
+
 int set_late(Ctx* ctx, String**, int) {
   const auto reply = [](Ctx* later, String** words, int) {
     return store(later, words[1], text_of(words[2]));
   };
-  unreleased.push_back(ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0));
+  unreleased.push_back(counting_disconnections(ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0)));
   return 0;
 }
 
@@ -98,7 +113,8 @@ int pop(Ctx* ctx, String** words, int) {
   const auto reply = [](Ctx* later, String** own, int) {
     return call_and_reply(later, {"!", "LPOP", text_of(own[1])});
   };
-  ValkeyModule_BlockClientOnKeys(ctx, reply, nullptr, nullptr, 0, words + 1, 1, nullptr);
+  counting_disconnections(
+      ValkeyModule_BlockClientOnKeys(ctx, reply, nullptr, nullptr, 0, words + 1, 1, nullptr));
   return 0;
 }
 
@@ -226,6 +242,8 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   if (mode == "delay") ValkeyModule_SubscribeToKeyspaceEvents(ctx, generic_changes, delay_reply);
   ValkeyModule_SubscribeToServerEvent(ctx, role_event,
                                       [](Ctx* own, ServerEvent, std::uint64_t, void*) { count_ranges(own); });
+  constexpr int expiries_and_streams = 1 << 8 | 1 << 10;
+  if (mode == "counts") ValkeyModule_SubscribeToKeyspaceEvents(ctx, expiries_and_streams, count_event);
   if (mode == "ranges")
     ValkeyModule_SubscribeToKeyspaceEvents(
         ctx, string_changes, [](Ctx* own, int, const char*, String*) { return count_ranges(own); });
@@ -241,7 +259,7 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
       {"odd.thread", call_in_thread}, {"odd.call", call_now},      {"odd.release", release},
       {"odd.become", become},         {"odd.fork", start_child},   {"odd.children", count_children},
       {"odd.load", load_dump},        {"odd.avoids", tell_avoids}, {"odd.spawn", spawn},
-      {"odd.try", try_to_set},        {"odd.ranges", tell_ranges}};
+      {"odd.try", try_to_set},        {"odd.left", tell_left},     {"odd.ranges", tell_ranges}};
   for (const auto& [name, function] : keyless) ValkeyModule_CreateCommand(ctx, name, function, "", 0, 0, 0);
   return 0;
 }
