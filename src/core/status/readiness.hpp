@@ -20,7 +20,20 @@ struct Candidate {
   std::size_t wanted_replicas = 0;  // A server without data is made a replica of a shard that has fewer.
 };
 
-// Returns nothing if it is ready.
-std::string why_not_ready(const Cluster& cluster, const Candidate& candidate);
+class Readiness {
+ public:
+  // Returns nothing if it is ready.
+  std::string why_not(const Cluster& cluster, const Candidate& candidate);
+  // Until it has been ready, it also needs the facts of other shards.
+  bool has_been_ready() const { return has_been_ready_; }
+
+ private:
+  std::string find_reason(const Cluster& cluster, const Candidate& candidate);
+  std::string why_behind(const Shard& shard, const Node& self);
+
+  // It has seen its primary serve, and had not caught up. If that primary falls silent, this is no cold start.
+  bool is_behind_ = false;
+  bool has_been_ready_ = false;
+};
 
 }  // namespace vswim::core::status

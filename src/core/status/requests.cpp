@@ -5,7 +5,6 @@
 
 #include "base/text.hpp"
 #include "core/status/gather.hpp"
-#include "core/status/readiness.hpp"
 
 namespace vswim::core::status {
 
@@ -67,12 +66,12 @@ void Requests::reply(const Queue& queue, const Round& round) {
 
 bool Requests::is_settling() const { return !loaded_at_ || now_ < *loaded_at_ + settling_time; }
 
-Reply Requests::readiness(const Cluster& cluster) const {
+Reply Requests::readiness(const Cluster& cluster) {
   const Settings& settings = parts_.local.settings;
   const std::size_t wanted = cluster.policy.has_one_shard ? std::numeric_limits<std::size_t>::max()
                              : settings.shards > 0        ? static_cast<std::size_t>(settings.replicas)
                                                           : 0;
-  const std::string reason = why_not_ready(cluster, {view_.self(), is_settling(), wanted});
+  const std::string reason = judge_.why_not(cluster, {view_.self(), is_settling(), wanted});
   return reason.empty() ? Reply::ok() : Reply::error("NOTREADY " + reason);
 }
 
@@ -80,7 +79,8 @@ Reply Requests::readiness(const Cluster& cluster) const {
 std::set<NodeId> Requests::audience(Topic topic) const {
   if (topic == Topic::events) return one_of_each_other_shard(view_);
   auto nodes = all_others(view_);
-  if (topic == Topic::readiness && !is_settling() && parts_.local.slots_of(view_.own_shard()).any())
+  if (topic == Topic::readiness && judge_.has_been_ready() && !is_settling() &&
+      parts_.local.slots_of(view_.own_shard()).any())
     std::erase_if(nodes, [&](const NodeId& node) { return view_.member(node)->shard != view_.own_shard(); });
   return nodes;
 }

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "core/assembly/components.hpp"
-#include "core/status/cluster_status.hpp"
+#include "core/status/readiness.hpp"
 
 namespace vswim::core::status {
 
@@ -44,10 +44,11 @@ class Requests : Component {
   void step(Queue& queue);
   std::set<NodeId> audience(Topic topic) const;
   bool is_settling() const;
-  Reply readiness(const Cluster& cluster) const;
+  Reply readiness(const Cluster& cluster);
 
   Components& parts_;
   Queue status_{Topic::status}, readiness_{Topic::readiness}, events_{Topic::events};
+  Readiness judge_;
   std::optional<Instant> loaded_at_;  // or when it started
 };
 

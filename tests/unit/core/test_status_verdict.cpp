@@ -571,7 +571,8 @@ TEST_CASE("a replica is ready only when it could take over from a primary that s
   Cluster cluster = healthy();
   Node& primary = cluster.shards[0].nodes[0];
   Node& replica = cluster.shards[0].nodes[1];
-  const auto reason = [&] { return why_not_ready(cluster, {replica.id}); };
+  Readiness readiness;
+  const auto reason = [&] { return readiness.why_not(cluster, {replica.id}); };
   CHECK(reason().empty());
   primary.facts->heirs.clear();
   CHECK(reason().ends_with("does not count it as a successor yet"));
@@ -581,17 +582,20 @@ TEST_CASE("a replica is ready only when it could take over from a primary that s
   CHECK(reason().starts_with("it is not in sync"));
   primary.facts.reset();
   CHECK(reason().ends_with("has not answered"));
-  primary.health = contract::Health::pfail;  // It may be started only after this server is ready.
-  CHECK(reason().empty());
+  primary.health = contract::Health::pfail;
+  CHECK(reason().starts_with("it had not caught up"));
+  CHECK(Readiness()
+            .why_not(cluster, {replica.id})
+            .empty());  // In a cold start, the primary may come only after this server.
 }
 
 TEST_CASE("a risk elsewhere makes a server unready only while it is settling") {
   Cluster cluster = healthy();
   const NodeId server = cluster.shards[0].nodes[0].id;
-  CHECK(why_not_ready(cluster, {server, true}).empty());
+  CHECK(Readiness().why_not(cluster, {server, true}).empty());
   fail(cluster, 2, 1);
-  CHECK(why_not_ready(cluster, {server, true}).starts_with("it has just started"));
-  CHECK(why_not_ready(cluster, {server, false}).empty());
+  CHECK(Readiness().why_not(cluster, {server, true}).starts_with("it has just started"));
+  CHECK(Readiness().why_not(cluster, {server, false}).empty());
 }
 
 TEST_CASE("an empty server is unready while a shard lacks the replica that it will become") {
@@ -599,8 +603,18 @@ TEST_CASE("an empty server is unready while a shard lacks the replica that it wi
   Node spare = cluster.shards[0].nodes[1];
   spare.id = Rng(8).id<NodeId>();
   cluster.shards.emplace_back().nodes.push_back(spare);
-  CHECK(why_not_ready(cluster, {spare.id, false, 1}).empty());
+  CHECK(Readiness().why_not(cluster, {spare.id, false, 1}).empty());
   fail(cluster, 2, 1);
-  CHECK(why_not_ready(cluster, {spare.id, false, 1}).starts_with("it is about to become a replica"));
-  CHECK(why_not_ready(cluster, {spare.id, false, 0}).empty());
+  CHECK(Readiness().why_not(cluster, {spare.id, false, 1}).starts_with("it is about to become a replica"));
+  CHECK(Readiness().why_not(cluster, {spare.id, false, 0}).empty());
+}
+
+TEST_CASE("a new server waits for a replica of another shard that is catching up") {
+  Cluster cluster = healthy();
+  const Candidate server{cluster.shards[0].nodes[1].id};
+  Readiness veteran, newcomer;
+  CHECK(veteran.why_not(cluster, server).empty());
+  cluster.shards[2].nodes[1].facts->in_sync = false;
+  CHECK(veteran.why_not(cluster, server).empty());
+  CHECK(newcomer.why_not(cluster, server).starts_with("no replica of shard 3"));
 }
