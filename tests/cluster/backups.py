@@ -51,7 +51,7 @@ def single_server(config=None, version=None):
 
 
 def digests(servers, database=0):
-    """The value and the expiry time of each key that these primaries serve. Names are in hexadecimal, since they may be binary."""
+    """The value and the expiry time of each key of these primaries. Names are in hexadecimal, since they may be binary."""
     script = """#!lua flags=allow-cross-slot-keys
         local found = {}
         for _, key in ipairs(redis.call('KEYS', '*')) do

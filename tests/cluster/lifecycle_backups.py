@@ -37,4 +37,4 @@ class Backups(threading.Thread):
         for key in keys:
             served = [attempt(server, "SORT", key) for server in self.operator.running()]
             if (restored := reader.call("SORT", key)) not in served:
-                self.findings.append(Finding("wrong_backup", f"{key} has {restored} in the backup, and {served} in the servers", []))
+                self.findings.append(Finding("wrong_backup", f"{key} has {restored}, but the servers have {served}", []))

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """`valkey-swim backup` saves every key as of one moment, and `restore` loads it into any shape or refuses before it writes."""
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -35,8 +36,8 @@ def fill(cluster):
     client = ClusterClient(cluster.addresses, timeout_s=30)
     for number in range(20):
         for command, *rest in [
-            ("SET", "x" * number), ("RPUSH", 1, 2), ("SADD", "a", "b"), ("HSET", "f", 1), ("ZADD", 1.5, "m"), ("XADD", "*", "f", 1),
-            ("SETEX", 100_000, "expires"),
+            ("SET", "x" * number), ("RPUSH", 1, 2), ("SADD", "a", "b"), ("HSET", "f", 1), ("ZADD", 1.5, "m"),
+            ("XADD", "*", "f", 1), ("SETEX", 100_000, "expires"),
         ]:  # fmt: skip
             client.call(f"{command}:{number}", command, f"{command}:{number}", *rest)
     for key, value in (b"\xff\x00 \r\n{}", b"\xfe\x00"), (b"", "no name"), (b"{}{tag}", 1), (b"large", os.urandom(5 << 20)):
@@ -53,7 +54,7 @@ def expect_failure(done, code, reason):
 @pytest.mark.smoke
 @pytest.mark.also_on("8")
 def test_three_shards_are_restored_into_two():
-    source, target = shards(3), shards(2, {"swim.min-sync-replicas": 0})
+    source, target = shards(3), shards(2)
     fill(source)
     source[0].call("CONFIG", "SET", "repl-diskless-sync", "no")
     folder = back_up(source[1])
@@ -65,19 +66,20 @@ def test_three_shards_are_restored_into_two():
 
 
 def test_writes_during_the_transfer_are_included():
-    source = shards(2)
-    source[0].call("MSET", "{b}changed", "old", "{b}deleted", "old")
+    source = shards(2, {"rename-command": "HDEL REMOVE"})
+    source[0].connect().pipeline([["SET", "{b}changed", "old"], ["HSET", "{b}deleted", "field", "old"]])
     for server in source:
         server.call("CONFIG", "SET", "rdb-key-save-delay", 200_000)
     source[1].call("MSET", *(word for number in range(1000) for word in (f"{{a}}{number}", 1)))
     folder = new_folder()
     with subprocess.Popen(command_line("backup", source[0], folder)) as tool:
         wait_until(lambda: all("offset" in s.replication().get("slave0", "") for s in source), "both have forked")
-        source[0].connect().pipeline([["MULTI"], ["SET", "{b}changed", "new"], ["DEL", "{b}deleted"], ["EXEC"]])
+        source[0].connect().pipeline([["MULTI"], ["SET", "{b}changed", "new"], ["REMOVE", "{b}deleted", "field"], ["EXEC"]])
         source[1].call("CONFIG", "SET", "rdb-key-save-delay", 0)
         source[1].call("CLIENT", "KILL", "TYPE", "replica")  # The tool has to ask this shard again.
     equal(tool.returncode, 0, "the exit code")
-    restore(target := single_server(), folder)
+    expect_failure(run("restore", target := single_server(), folder), REFUSED, "command 'REMOVE'")
+    restore(target, folder, "--rename-command", "HDEL", "REMOVE")
     equal(digests([target]), digests(source), "the keys")
 
 
@@ -142,6 +144,47 @@ def test_a_damaged_backup_or_an_unsuitable_target_is_refused_before_anything_is_
     equal(digests([target]), digests(source), "the keys after --replace")
 
 
+def test_nothing_is_deleted_if_the_target_would_refuse_a_command_or_a_value():
+    source = single_server(NO_DELAY)
+    source.call("SET", "large", os.urandom(2 << 20))
+    folder = back_up(source)
+    for config, options, reason in [
+        ({"rename-command": 'FLUSHALL ""'}, [], "the restore needs FLUSHALL"),
+        ({"user": "weak on >secret ~* +@all -restore"}, ["--user", "weak", "-a", "secret"], "the restore needs RESTORE"),
+        ({"user": "weak on >secret ~app:* +@all"}, ["--user", "weak", "-a", "secret"], "the restore needs RESTORE"),
+        ({"proto-max-bulk-len": "1mb"}, [], "the key 'large' needs 2.0 MiB"),
+    ]:
+        target = single_server(config)
+        target.call("SET", "precious", 1)
+        expect_failure(run("restore", target, folder, "--replace", *options), REFUSED, reason)
+        equal(target.call("KEYS", "*"), ["precious"], "the keys")
+
+
+def test_of_conflicting_libraries_the_first_is_restored():
+    source, target = shards(2), single_server()
+    source[0].call("FUNCTION", "LOAD", LIBRARY)
+    source[1].call("FUNCTION", "LOAD", LIBRARY.replace("greetings", "renamed"))
+    target.call("FUNCTION", "LOAD", LIBRARY.replace("greetings", "third"))
+    folder = back_up(source[0])
+    expect_failure(run("restore", target, folder), REFUSED, "the function library 'third'")
+    expect_failure(run("restore", target, folder, "--replace"), 0, "is left out")
+    equal(target.call("FCALL", "hello", 0), "hello", "the function")
+
+
+@pytest.mark.versions("9.1", reason="it needs an older server beside it")
+def test_the_replicas_of_the_target_have_to_get_the_keys():
+    source = single_server(NO_DELAY)
+    source.call("SET", "key", 1)
+    folder = back_up(source)
+    primary, replica, _ = target = Cluster(3, config=NO_DELAY)
+    replica.version = "8.0"
+    target.start().create_small([primary], [(replica, primary)])
+    expect_failure(run("restore", primary, folder), REFUSED, f"{replica.port} runs Valkey 8.0")
+    replica.terminate()
+    replica.wait_exit()
+    expect_failure(run("restore", primary, folder), 0, "warning: no replica of")
+
+
 def test_a_restore_fails_if_the_target_evicts_keys():
     source = single_server(NO_DELAY)
     source.call("DEBUG", "POPULATE", 4000, "{b}", 2000)  # They all go to one shard.
@@ -191,13 +234,13 @@ def test_the_rights_that_the_manual_lists_are_enough_over_tls():
     server.start()
     server.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
     wait_until(lambda: server.call("SET", "key", "value"), "it serves")
-    rules = "+info +cluster|info +cluster|nodes +cluster|shards +client|pause +replconf +psync"
-    check(rules in (TOOL.parent.parent / "docs/backups.md").read_text(), "the manual has these rules")
-    server.call("ACL", "SETUSER", "backup", "on", ">secret", *rules.split())
+    manual = (TOOL.parent.parent / "docs/backups.md").read_text()
+    for user, rules in zip(("backup", "restore"), re.findall(r"^(?:~\* )?\+info .*", manual, re.MULTILINE)):
+        server.call("ACL", "SETUSER", user, "on", ">secret", *rules.split())
     secure = types.SimpleNamespace(host=server.host, port=server.tls_port, program=server.program)
     folder = back_up(secure, *server.options(), "--user", "backup", "-a", "secret")
     server.call("DEL", "key")
-    restore(secure, folder, *server.options())
+    restore(secure, folder, *server.options(), "--replace", "--user", "restore", "-a", "secret")
     equal(server.call("GET", "key"), "value", "the value")
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Backups during kills, failovers and reshards are never torn. One client writes a number to three slots in turn, and each backup is
-restored to see whether it has a write without the one before it.
+"""Backups during kills, failovers and reshards are never torn. One client writes a number to three slots in turn, and each
+backup is restored to see whether it has a write without the one before it.
 Environment: VSWIM_BACKUPS, how many (default 12); VSWIM_SEED."""
 import concurrent.futures
 import itertools

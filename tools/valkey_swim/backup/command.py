@@ -13,8 +13,9 @@ from ..errors import Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from .archive import open_verified
 from .directory import Directory
+from .preflight import check_target, inspect
 from .progress import Progress, size_text
-from .restoring import Restore, check_emptiness, check_fit, inspect
+from .restoring import Restore
 from .saving import Backup
 from .scratch import Program, loaded
 from .target import Target
@@ -84,33 +85,34 @@ def restore(program: str, arguments: list[str]) -> int:
     add("--server", default="valkey-server", metavar="PROGRAM", help="the server that reads the backup (default valkey-server)")
     add("--load-module", action="append", default=[], metavar="'PATH [ARGUMENTS]'",
         help="a module whose data types or commands are in the backup; it can be repeated")
+    add("--rename-command", action="append", default=[], nargs=2, metavar=("OLD", "NEW"),
+        help="a write command that was renamed on the servers of the backup; it can be repeated")
     options = parser.parse_args(arguments)
     treat_signals_as_interrupts()
     progress, has_written = Progress(), False
     try:
         if not (server := shutil.which(options.server)):
             raise Failure(f"{options.server} was not found; install Valkey on this machine, or name it with --server")
-        reader = Program(os.path.abspath(server), options.load_module)
+        reader = Program(os.path.abspath(server), options.load_module, options.rename_command)
         directory = Directory(options.address, access_of(parser, options))
         manifest = open_verified(options.folder, progress)
         contents = inspect(reader, options.folder, manifest, progress)
         with contextlib.ExitStack() as connections:
             target = Target(directory, connections)
-            check_fit(target, manifest, contents)
-            if not options.replace:
-                check_emptiness(target)
+            check_target(target, manifest, contents, options.replace)
             has_written = True
             for primary in target.primaries:
-                primary.begin(options.replace)
+                primary.begin(options.replace, [library.code for library in contents.libraries])
             copier = Restore(target, contents.keys, progress)
             for shard in manifest.shards:
                 with loaded(reader, options.folder, shard, progress) as scratch:
                     copier.copy(scratch, shard)
             for primary in target.primaries:
-                primary.finish()
+                if not primary.finish():
+                    progress.say(f"warning: no replica of {primary.address} has the restored keys yet")
     except (Failure, OSError, KeyboardInterrupt) as error:
-        report(error, "The target has only a part of the backup; run this again with --replace" if has_written
-               else "Nothing was restored")
+        partly = "The target has only a part of the backup. Remove the cause, and run this again with --replace"
+        report(error, partly if has_written else "Nothing was restored")
         return PARTLY_RESTORED if has_written else FAILED
     print(f"Restored {copier.keys} keys from the backup of {manifest.time}.")
     return 0

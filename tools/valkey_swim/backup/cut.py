@@ -1,7 +1,7 @@
 """Finds replication offsets that all primaries had at the same moment.
 
-It asks all primaries, waits for all replies, and asks again. If no reply has changed, they were all true at the moment between the
-two rounds. That needs no clock. A short pause of writes makes it likely to succeed, but correctness does not depend on the pause.
+It asks all primaries, waits for all replies, and asks again. If no reply has changed, they were all true at the moment between
+the two rounds. That needs no clock. A short pause of writes makes success likely, but correctness does not depend on the pause.
 """
 from __future__ import annotations
 

@@ -108,7 +108,8 @@ class Backup:
     def _finish(self, stream: Stream, cut: Cut) -> SavedShard:
         position = cut.positions[stream.address]
         stream.end_at(position.offset)
-        return SavedShard(stream.dump.name, stream.writes.name, stream.address, stream.version, position.slots, position.importing)
+        return SavedShard(stream.dump.name, stream.writes.name, stream.address, stream.version, position.slots,
+                          position.importing)
 
 
 def raise_errors(streams: list[Stream]) -> None:

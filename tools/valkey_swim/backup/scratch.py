@@ -11,7 +11,7 @@ import signal
 import subprocess
 import tempfile
 import time
-from typing import Iterator
+from typing import Any, Iterator, NamedTuple
 
 from ..connection import Access, Connection, parse_fields
 from ..errors import ErrorReply, Failure, NoReply
@@ -41,12 +41,37 @@ for number, key in ipairs(KEYS) do
   end
   if size > 2 ^ 22 or number == #KEYS then return {number, commands, table.concat(parts)} end
 end"""
+# It scans a part of the database, and returns the next cursor, and the size and the name of the largest value there.
+MEASURE = """
+local page, size, name = redis.call('SCAN', ARGV[1], 'COUNT', 5000), 0, ''
+for _, key in ipairs(page[2]) do
+  local value = redis.call('DUMP', key)
+  if value and #value > size then size, name = #value, key end
+end
+return {page[1], size, name}"""
+
+
+class Library(NamedTuple):
+    name: str
+    code: bytes
+    functions: frozenset[str]
+
+
+def parse_libraries(reply: list[Any]) -> list[Library]:
+    """Converts the reply to FUNCTION LIST WITHCODE on a binary connection."""
+    libraries = []
+    for entry in reply:
+        fields = dict(zip(entry[::2], entry[1::2]))
+        functions = frozenset(function[1].decode().lower() for function in fields[b"functions"])
+        libraries.append(Library(fields[b"library_name"].decode(), fields[b"library_code"], functions))
+    return libraries
 
 
 @dataclasses.dataclass(frozen=True)
 class Program:
     path: str
     modules: list[str]  # Each is a path, which arguments may follow.
+    renamed_commands: list[list[str]]  # Each is an old and a new name.
 
 
 def die_with_parent() -> None:
@@ -64,8 +89,16 @@ class Scratch:
     def modules(self) -> set[str]:
         return {module[1].decode() for module in self._connection.ask("MODULE", "LIST")}
 
-    def functions(self) -> bytes:
-        return bytes(self._connection.ask("FUNCTION", "DUMP"))
+    def libraries(self) -> list[Library]:
+        return parse_libraries(self._connection.ask("FUNCTION", "LIST", "WITHCODE"))
+
+    def largest_values(self, database: int) -> Iterator[tuple[int, bytes]]:
+        """Yields the size and the key of the largest value in each part of the database."""
+        self._connection.ask("SELECT", str(database))
+        cursor = b""
+        while cursor != b"0":
+            cursor, size, key = self._connection.ask("EVAL", MEASURE, "0", cursor or b"0")
+            yield size, key
 
     def key_counts(self) -> dict[int, int]:
         """The result maps databases to the number of their keys."""
@@ -113,6 +146,7 @@ def loaded(program: Program, folder: pathlib.Path, shard: SavedShard, progress: 
         settings = SETTINGS | {"dir": name, "unixsocket": f"{name}/socket"}
         arguments = [word for setting, value in settings.items() for word in (f"--{setting}", value)]
         arguments += [word for module in program.modules for word in ("--loadmodule", *shlex.split(module))]
+        arguments += [word for names in program.renamed_commands for word in ("--rename-command", *names)]
         server = subprocess.Popen([program.path, *arguments], stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                   preexec_fn=die_with_parent, start_new_session=True)
         try:
@@ -121,8 +155,8 @@ def loaded(program: Program, folder: pathlib.Path, shard: SavedShard, progress: 
                     log.seek(0)
                     last_lines = "".join(log.readlines()[-4:]).rstrip()
                     raise Failure(
-                        f"{program.path} cannot load {shard.dump}, which comes from Valkey {shard.version}. It may need a newer "
-                        f"server (--server), a module (--load-module) or more memory. Its log ends with:\n{last_lines}")
+                        f"{program.path} cannot load {shard.dump} and {shard.writes}, which come from Valkey {shard.version}. "
+                        f"It may need --server, --load-module, --rename-command or more memory. Its log ends with:\n{last_lines}")
                 progress.update(f"loading {shard.dump}")
                 time.sleep(0.02)
             with connection:

@@ -3,14 +3,19 @@ from __future__ import annotations
 
 import binascii
 import contextlib
+import itertools
+import re
 import time
+from typing import NamedTuple
 
-from ..connection import Connection
-from ..errors import ErrorReply, Failure
+from ..connection import Connection, pairs
+from ..errors import ErrorReply, Failure, NoReply
 from ..topology import slots_in
 from .directory import TIMEOUT_S, Directory, naming, primaries_with_slots
 
 REPLY_TIMEOUT_S = 120
+FLUSHES = [["FLUSHALL", "ASYNC"], ["FUNCTION", "FLUSH"]]  # A long synchronous flush would cause a failover.
+DEFAULT_SIZE_LIMITS = {"proto-max-bulk-len": 512 << 20, "client-query-buffer-limit": 1 << 30}
 
 
 def slot_of(key: bytes) -> int:
@@ -19,23 +24,61 @@ def slot_of(key: bytes) -> int:
     return binascii.crc_hqx(tag if closing and tag else key, 0) & 0x3FFF
 
 
+class Server(NamedTuple):
+    address: str
+    version: str
+    modules: set[str]
+
+
+def examine(address: str, directory: Directory) -> Server:
+    with naming(address), Connection(address, directory.access, TIMEOUT_S) as connection:
+        version = connection.fields("INFO", "server")["valkey_version"]
+        lines = connection.ask("INFO", "modules").splitlines()
+    return Server(address, version, {line.split(",")[0].partition("=")[2] for line in lines if line.startswith("module:")})
+
+
 class Primary:
     """It keeps one connection, and never reconnects. A restart or a failover may lose restored keys, so it ends the restore."""
 
-    def __init__(self, address: str, connection: Connection) -> None:
+    def __init__(self, address: str, connection: Connection, slots: frozenset[int], has_replicas: bool) -> None:
         self.address = address
+        self._slots = slots
+        self._has_replicas = has_replicas
         self._connection = connection
         connection.ask("CLIENT", "CAPA", "unconfirmed-writes")  # finish() waits for the replicas once.
-        self.info = connection.fields("INFO", "server", "memory", "stats", "keyspace")
+        self.info = connection.fields("INFO", "memory", "keyspace")
         self._database = 0
 
     def has_keys(self) -> bool:
         return any(name.startswith("db") and name[2:].isdecimal() for name in self.info)
 
-    def modules(self) -> set[str]:
+    def libraries(self) -> dict[str, set[str]]:
+        """The result maps the names of libraries to those of their functions."""
         with naming(self.address):
-            lines = self._connection.ask("INFO", "modules").splitlines()
-        return {line.split(",")[0].partition("=")[2] for line in lines if line.startswith("module:")}
+            libraries = map(pairs, self._connection.ask("FUNCTION", "LIST"))
+        return {library["library_name"]: {function[1].lower() for function in library["functions"]} for library in libraries}
+
+    def size_limits(self) -> dict[str, int]:
+        with naming(self.address):
+            try:
+                return {name: int(self._connection.setting(name)) for name in DEFAULT_SIZE_LIMITS}
+            except ErrorReply:  # CONFIG is often disabled.
+                return DEFAULT_SIZE_LIMITS
+
+    def rehearse(self, replace: bool, has_libraries: bool) -> None:
+        """Queues the commands in a transaction that it discards. That shows whether the server would accept them."""
+        key = next(key for number in itertools.count() if slot_of((key := f"valkey-swim:{number}").encode()) in self._slots)
+        commands = [*(FLUSHES if replace else []), ["RESTORE", key, "0", ""]]
+        commands += [["FUNCTION", "LOAD", ""]] if has_libraries else []
+        with naming(self.address):
+            for command in commands:
+                self._connection.ask("MULTI")
+                try:
+                    self._connection.ask(*command)
+                except ErrorReply as error:
+                    if not (replace and str(error).startswith("OOM")):  # The flush will make room.
+                        raise Failure(f"the restore needs {command[0]}: {error}") from error
+                self._connection.ask("DISCARD")
 
     def select(self, database: int) -> None:
         if database != self._database:
@@ -43,18 +86,16 @@ class Primary:
                 self._connection.ask("SELECT", str(database))
             self._database = database
 
-    def begin(self, replace: bool) -> None:
+    def begin(self, replace: bool, libraries: list[bytes]) -> None:
         with naming(self.address):
             if replace:
-                self._connection.ask("FLUSHALL", "ASYNC")  # A long synchronous flush would cause a failover.
-                self._connection.ask("FUNCTION", "FLUSH")
+                for command in FLUSHES:
+                    self._connection.ask(*command)
                 while self._connection.fields("INFO", "memory")["lazyfree_pending_objects"] != "0":
                     time.sleep(0.05)
             self.info = self._connection.fields("INFO", "stats", "replication")
-
-    def add_functions(self, payload: bytes) -> None:
-        with naming(self.address):
-            self._connection.ask("FUNCTION", "RESTORE", payload, "REPLACE")
+            for code in libraries:
+                self._connection.ask("FUNCTION", "LOAD", "REPLACE", code)
 
     def restore(self, count: int, commands: bytes) -> int:
         """Returns how many keys were written. A command without REPLACE may find that its key is there already."""
@@ -70,26 +111,39 @@ class Primary:
                         raise
         return written
 
-    def finish(self) -> None:
-        """Raises a Failure if keys may have been lost, or would be lost by the next failover."""
+    def _wait_for_replica(self) -> bool:
+        """WAIT would not count a replica that may not take over."""
+        deadline, wanted = time.monotonic() + REPLY_TIMEOUT_S, 0
+        while time.monotonic() < deadline:
+            replication = self._connection.fields("INFO", "replication")
+            wanted = wanted or int(replication["master_repl_offset"])
+            offsets = [int(offset) for offset in re.findall(r"state=online,offset=(\d+)", str(replication))]
+            if not offsets or max(offsets) >= wanted:
+                return bool(offsets)
+            time.sleep(0.1)
+        return False
+
+    def finish(self) -> bool:
+        """Raises a Failure if keys may have been lost. Returns false if the shard has replicas, and none has the keys."""
         with naming(self.address):
-            has_replica = "state=online" in str(self._connection.fields("INFO", "replication"))
-            if has_replica and self._connection.ask("WAIT", "1", str(REPLY_TIMEOUT_S * 1000 // 2)) == 0:
-                raise Failure("no replica has confirmed the restored keys")
+            is_confirmed = not self._has_replicas or self._wait_for_replica()
             now = self._connection.fields("INFO", "stats", "replication")
             if now["evicted_keys"] != self.info["evicted_keys"]:
                 raise Failure("it has evicted keys, because maxmemory is too small")
             # A server gets a new replication id with its first replica, and a second id with each promotion.
             if now["role"] != "master" or now["master_replid2"] != self.info["master_replid2"]:
                 raise Failure("there was a failover, which may have lost restored keys")
+        return is_confirmed
 
 
 class Target:
     def __init__(self, directory: Directory, stack: contextlib.ExitStack) -> None:
         self.is_cluster = directory.command == "CLUSTER"
         self.primaries: list[Primary] = []
+        self.servers: list[Server] = []  # Replicas that do not answer are left out.
         self.owners: dict[int, Primary] = {}  # by slot
         for address, shard in primaries_with_slots(directory.shards()).items():
+            slots = slots_in(shard.slot_ranges)
             with naming(address):
                 connection = stack.enter_context(Connection(address, directory.access, TIMEOUT_S, REPLY_TIMEOUT_S))
                 fields = connection.fields(directory.command, "INFO")
@@ -97,5 +151,8 @@ class Target:
                     raise Failure("it does not serve its slots at the moment; see `valkey-swim status`")
                 if "->-" in connection.ask(directory.command, "NODES"):
                     raise Failure("a slot is moving; wait until that has ended")
-                self.primaries.append(Primary(address, connection))
-            self.owners |= dict.fromkeys(slots_in(shard.slot_ranges), self.primaries[-1])
+                self.primaries.append(Primary(address, connection, slots, len(shard.members) > 1))
+            self.owners |= dict.fromkeys(slots, self.primaries[-1])
+            for member in shard.members.values():
+                with contextlib.suppress(NoReply):
+                    self.servers.append(examine(member, directory))
