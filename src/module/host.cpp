@@ -322,6 +322,7 @@ void Host::pump() {
   listen_to_keys();
   held_.review(core_.routing().builds);
   blocking_.review(ctx_);
+  cluster_.review();
   usage_.review(core_.routing());
   if (output.graceful_end_done) graceful_.handed_over();
   report_wanted_ |= output.report_wanted;

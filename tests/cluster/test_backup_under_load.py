@@ -76,9 +76,10 @@ def disturb(cluster, stopping):
             migrate(primary, other, (slot, slot))
             wait_until(lambda: all(migration["state"] in FINAL for migration in migrations(primary)), "the slot has moved", 60)
         else:
-            mover.move(slot, primary, other)
+            mover.move(slot, primary, other, stop=lambda: cluster.running() != cluster[:])
         if action in ("kill", "failover"):
             wait_until(lambda: replica.role() == "master" and survives_a_loss(replica), f"{replica} has taken over", 60)
+        equal(cluster.running(), cluster[:], "the servers that run")
         cluster.wait_ok()
 
 

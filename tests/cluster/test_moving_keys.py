@@ -42,6 +42,24 @@ def test_a_key_that_has_moved():
         equal(bringer("SET", "{" + tag_of(cluster.shards()[1][2][0]) + "}", 1), "OK", "SET")
 
 
+def test_a_pause_that_begins_while_migrate_waits_for_the_target():
+    """The server would end if the key were deleted during the pause."""
+    cluster, primary, _, key = pair()
+    with cluster:
+        target = cluster.shards()[1][0]
+        equal(confirmed(primary, timeout_s=30).call("SET", key, "value"), "OK", "SET")
+        open_slot(primary.call("CLUSTER", "KEYSLOT", key), primary, target)
+        mover = primary.connect(timeout_s=60)
+        target.stop()
+        mover.send(["MIGRATE", HOST, target.port, key, 0, 60_000])
+        wait_until(lambda: primary.fields("INFO", "clients")["blocked_clients"] == "1", "MIGRATE waits", every_s=0)
+        primary.call("CLIENT", "PAUSE", 60_000, "WRITE")
+        target.cont()
+        check(not mover.answers_within(0.5) or primary.call("EXISTS", key) == 1, "the key stays during the pause")
+        primary.call("CLIENT", "UNPAUSE")
+        check(str(reply := mover.read()).startswith(("OK", "TRYAGAIN")), f"MIGRATE ends: {reply}")
+
+
 def test_a_key_whose_arrival_is_not_confirmed():
     """The source keeps it, and the target does not: neither when it says so, nor when MIGRATE has no time to hear it."""
     cluster, primary, _, key = pair()

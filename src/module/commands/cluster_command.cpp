@@ -94,9 +94,9 @@ void ClusterCommands::run(Ctx* ctx, std::uint64_t client_id, const std::vector<S
   const bool asked = ask(
       ctx, client_id,
       [&](core::CommandTicket ticket, const core::Caller& caller) { ask_(ticket, words, caller); },
-      [this](Ctx* replying, core::CommandTicket, const core::Reply& reply) {
+      {[this](Ctx* replying, core::CommandTicket, const core::Reply& reply) {
         send_reply(api_, replying, reply);
-      },
+      }},
       confirm);
   if (asked) return;
   api_.ReplyWithError(ctx,
@@ -129,19 +129,23 @@ bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& que
   question(ticket, caller);
   running_ = false;
   if (immediate_ && !(confirm && caller.can_block)) {
-    then(ctx, ticket, *std::exchange(immediate_, std::nullopt));
+    then.run(ctx, ticket, *std::exchange(immediate_, std::nullopt));
     return true;
   }
   const auto waits = [this, ticket, then](Ctx* replying) {
     const auto waiting = waiting_.find(ticket);
     if (waiting == waiting_.end() || !waiting->second.reply) return false;
+    if (then.writes && api_.writes_are_paused()) {
+      paused_.insert(waiting->second.client);
+      return false;
+    }
     using State = Confirmations::State;
     const State state = waiting->second.confirmation ? *waiting->second.confirmation : State::confirmed;
     if (state == State::waits) return false;
     const core::Reply reply = state == State::confirmed ? std::move(*waiting->second.reply)
                                                         : core::Reply::error(Confirmations::unknown_text);
     waiting_.erase(waiting);
-    then(replying, ticket, reply);
+    then.run(replying, ticket, reply);
     return true;
   };
   const auto gone = [this, ticket] {
@@ -155,6 +159,11 @@ bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& que
   waiting_.emplace(ticket, Waiting{client_id, confirm});
   if (auto reply = std::exchange(immediate_, std::nullopt)) answered({ticket, std::move(*reply)});
   return true;
+}
+
+void ClusterCommands::review() {
+  if (paused_.empty() || api_.writes_are_paused()) return;
+  for (const std::uint64_t client : std::exchange(paused_, {})) waiting_clients_.wake(client);
 }
 
 void ClusterCommands::answered(core::CommandReply reply) {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -50,10 +51,14 @@ class ClusterCommands {
   // The same for another question to Core, which answers by the ticket: `then` replies to the client. False: it would have
   // to wait, and cannot.
   using Question = std::function<void(core::CommandTicket, const core::Caller&)>;
-  using Then = std::function<void(Ctx*, core::CommandTicket, const core::Reply&)>;
+  struct Then {
+    std::function<void(Ctx*, core::CommandTicket, const core::Reply&)> run;
+    bool writes = false;  // It has to wait for the end of a pause, during which a write would end the server.
+  };
   bool ask(Ctx* ctx, std::uint64_t client_id, const Question& question, const Then& then,
            const Confirm& confirm = {});
   void answered(core::CommandReply reply);
+  void review();  // A pause may have ended.
   bool somebody_waits() const { return !waiting_.empty(); }
   // Can the command that is being run wait? (for the key listing)
   bool must_answer_at_once() const { return running_ && !running_can_block_; }
@@ -75,6 +80,7 @@ class ClusterCommands {
   core::CommandTicket running_ticket_ = 0;
   std::optional<core::Reply> immediate_;
   std::map<core::CommandTicket, Waiting> waiting_;
+  std::set<std::uint64_t> paused_;  // clients
 };
 
 }  // namespace vswim::module

@@ -53,12 +53,13 @@ void answer_migrate(const CommandContext& context, Ctx* ctx, const std::vector<S
       return send_reply(context.api, replying, reply);
     context.run_named_migrate(replying, ticket, held->list);
   };
-  const bool asked = context.cluster_commands.ask(
-      ctx, context.run_as.client_of(ctx),
-      [&](core::CommandTicket ticket, const core::Caller& caller) {
-        if (caller.can_block) context.name_keys(ticket, std::move(keys), patience);
-      },
-      run);
+  const bool asked =
+      context.cluster_commands.ask(ctx, context.run_as.client_of(ctx),
+                                   [&](core::CommandTicket ticket, const core::Caller& caller) {
+                                     if (caller.can_block)
+                                       context.name_keys(ticket, std::move(keys), patience);
+                                   },
+                                   {.run = run, .writes = true});
   if (asked) return;
   // In a transaction, say: then the target takes it or says why not.
   const auto count = static_cast<int>(held->list.size());
