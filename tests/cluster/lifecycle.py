@@ -228,7 +228,7 @@ class Run:
                     self.findings.append(Finding("abandoned_wait", f"{mailbox} was emptied at {server}", []))
 
     def may_move_on(self):
-        """During a rollout, only the server that was replaced last is asked, as long as its readiness covers the whole cluster."""
+        """During a rollout, only the last new server is asked, as long as its readiness covers the whole cluster."""
         server, since = self.replaced
         if server and now() < since + SETTLING_S:
             return attempt(server, "SWIM.READY") == "OK"

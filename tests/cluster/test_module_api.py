@@ -105,6 +105,7 @@ def test_a_module_sees_the_client_and_the_transaction_of_a_confirmed_command(lin
         equal(*first.connect().pipeline([*before, ["ODD.WHO", HERE], ["CLIENT", "ID"]])[-2:], "the id of its client")
 
 
+@pytest.mark.versions("8.0", "9", reason="Valkey 8.1.1 itself sends no reply for such a command")
 def test_a_command_does_not_wait_in_a_transaction(runner_config):
     client = two_shards(config=runner_config)[0].connect(timeout_s=30)
     waits = [["MULTI"], ["ODD.POP", HERE], ["ODD.BPOP", HERE], ["ODD.SOON", "DEL", HERE], ["RPUSH", HERE, "stays"], ["EXEC"]]

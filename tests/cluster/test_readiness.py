@@ -29,11 +29,11 @@ def replace_by_empty(server):
 @pytest.mark.smoke
 @pytest.mark.also_on("8")
 def test_a_replica_is_not_ready_until_its_sync_has_ended():
-    servers = DataSet(2, 1, {"repl-diskless-sync-delay": 0}).start()
+    servers = DataSet(2, 1, {"repl-diskless-sync-delay": 0, "rdbcompression": "no"}).start()
     wait_ready(*servers.all)
     primary, (replica,) = servers.primary(), servers.replicas()
-    primary.call("DEBUG", "POPULATE", 1000)
-    primary.call("CONFIG", "SET", "rdb-key-save-delay", 1_000_000)
+    primary.call("DEBUG", "POPULATE", 1000, "key", 20_000)  # A server notices a lost replica only when it has data to send.
+    primary.call("CONFIG", "SET", "rdb-key-save-delay", 200_000)
     replace_by_empty(replica)
     check_error(replica.ask("SWIM.READY"), "NOTREADY")
     wait_until(lambda: "full sync" in str(replica.ask("SWIM.READY")), "it gives the reason", LIMIT_S)

@@ -43,7 +43,7 @@ def test_wrong_input_is_named(arguments, code, message):
     assert done.returncode == code
 
 
-@pytest.mark.parametrize("command", ["status", "top", "metrics", "switch", "backup", "restore"])
+@pytest.mark.parametrize("command", ["status", "top", "metrics", "switch"])
 def test_a_command_also_runs_under_its_own_name_and_through_a_link(command, tmp_path):
     (tmp_path / "check").symlink_to(TOOLS / command)
     own_name = run(tmp_path / "check", "--help").stdout

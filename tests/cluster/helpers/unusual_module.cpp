@@ -89,7 +89,8 @@ int store(Ctx* ctx, String* name, const std::string& text) {
 }
 
 BlockedClient* counting_disconnections(BlockedClient* client) {
-  ValkeyModule_SetDisconnectCallback(client, [](Ctx*, BlockedClient*) { ++left_clients; });
+  if (client != nullptr)
+    ValkeyModule_SetDisconnectCallback(client, [](Ctx*, BlockedClient*) { ++left_clients; });
   return client;
 }
 
@@ -130,7 +131,8 @@ int call_soon(Ctx* ctx, String**, int) {
     return 0;
   };
   constexpr long long delay_ms = 10;
-  ValkeyModule_CreateTimer(ctx, delay_ms, unblock, ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0));
+  if (BlockedClient* client = ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0))
+    ValkeyModule_CreateTimer(ctx, delay_ms, unblock, client);
   return 0;
 }
 

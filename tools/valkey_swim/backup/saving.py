@@ -36,6 +36,7 @@ class Backup:
 
     def make(self) -> tuple[Manifest, int]:
         """Also returns for how many milliseconds writes were paused. If it fails, it removes what it has written."""
+        (self._folder / MANIFEST).touch(exist_ok=False)  # A second backup into this folder fails from now on.
         try:
             cut, moment = self._cut_with_retries()
             manifest = Manifest(moment, [self._finish(self._streams[address], cut) for address in cut.positions])

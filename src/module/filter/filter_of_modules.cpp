@@ -1,0 +1,48 @@
+// What the filter does for the commands and values of other modules.
+#include <string>
+
+#include "module/filter/filter.hpp"
+#include "module/keyspace/module_values.hpp"
+
+namespace vswim::module {
+
+// It may log the client in as another user, and it may block without being declared so.
+void Filter::on_command_of_module(const Call& call) {
+  ClientState& client = call.client;
+  client.rights_of = 0;
+  note_write_of_module(call.command, call.arguments);
+  client.waiting_slot = router.slots_of(call.command, call.arguments).slot;
+  client.waiting_writes = call.command.write || call.command.may_write || call.command.container;
+  client.is_in_module = somebody_may_wait = true;
+}
+
+// A write of another module need not raise a notification.
+void Filter::note_write_of_module(const Command& command, const Arguments& arguments) {
+  const Command* part = command.container ? router.subcommand(command, arguments) : &command;
+  if (part == nullptr || !part->of_module || !part->write) return;
+  for (const String* key : router.keys_of(*part, arguments)) hooks.may_change(core::key_slot(api.text(key)));
+}
+
+std::string Filter::why_unconfirmable(const Command& command, const Arguments& arguments) const {
+  std::string missing;
+  if (command.special == Special::import_keys) {
+    // The server does not tell which module a data type belongs to.
+    if (arguments.count > 3 && !module_type_in(arguments[3]).empty())
+      missing = hooks.missing_at_replica(std::nullopt);
+  } else if (const auto found = situation.module_of_write.find(command.name);
+             found != situation.module_of_write.end()) {
+    missing = hooks.missing_at_replica(found->second);
+  }
+  return missing.empty() ? "" : "NOREPLICAS " + missing;
+}
+
+bool Filter::refuses_unconfirmable(const Command& command, const Arguments& arguments) {
+  const ClientState* client = clients_.find(inner.running_client());
+  const Command* part = command.container ? router.subcommand(command, arguments) : &command;
+  const std::string refusal =
+      client != nullptr && part != nullptr && confirms(*client) ? why_unconfirmable(*part, arguments) : "";
+  if (!refusal.empty()) inner.refuse(arguments, refusal);
+  return !refusal.empty();
+}
+
+}  // namespace vswim::module
