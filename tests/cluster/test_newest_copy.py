@@ -208,7 +208,8 @@ def test_an_append_only_file_that_was_cut_short_gives_way(newest_mark):
         equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
 
 
-def test_an_append_only_file_that_could_not_grow_gives_way():
+@pytest.mark.parametrize("replica_ends", ["in order", "with the primary"])
+def test_an_append_only_file_that_could_not_grow_gives_way(replica_ends):
     with Cluster(3) as cluster:
         for server in cluster:
             server.inside = ["env", "--ignore-signal=XFSZ"]  # A write beyond the size limit then fails, as on a full disk.
@@ -221,7 +222,8 @@ def test_an_append_only_file_that_could_not_grow_gives_way():
         resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (log.stat().st_size,) * 2)
         write(data, "SET", "key", "new" * 100)
         wait_until(lambda: "MISCONF" in " ".join(primary.call("SWIM.STATUS")), "the primary refuses writes")
-        shut_down(*data.replicas())
+        if replica_ends == "in order":
+            shut_down(*data.replicas())
         restart(cluster, data)
         equal([server.call("GET", "key")[:3] for server in data.servers], ["new", "new"], "values after the restart")
 

@@ -407,6 +407,8 @@ core::EngineReport Engine::report(Instant now) {
     refusal_ = info.is_replica ? refusals_.of_replica(now) : refusals_.of_primary(now, info.replicas);
     refusal_of_replica_ = info.is_replica;
     next_refusal_ = now + refusal_interval;
+    // The file must stop counting as complete before anybody hears of the error and restarts the server.
+    if (refusal_ == "MISCONF") aof_marks.close();
     if (refusal_ != "MISCONF" || info.is_replica) tolerate_disk_errors(refusal_ == "MISCONF");
   }
   report.refusal = refusal_;
