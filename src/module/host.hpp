@@ -76,8 +76,8 @@ class Host {
   int answer_waiting(Ctx* ctx) {
     fence_.look_behind(core_.routing());
     const ClientState* client = clients_.of(api_, ctx);
-    const KeyLookupScope lookup(api_,
-                                client != nullptr && client->no_touch ? KeyLookup::call : KeyLookup::open);
+    const KeyLookupScope lookup(
+        api_, client != nullptr && client->may_have_no_touch() ? KeyLookup::call : KeyLookup::open);
     return waiting_.answer(ctx);
   }
   void command_ran(const CommandResult& result) { usage_.on_result(result, engine_.replicas()); }

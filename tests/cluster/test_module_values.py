@@ -70,6 +70,18 @@ def test_a_write_is_not_confirmed_by_a_replica_that_lacks_its_module():
     equal(client.call("EXISTS", "{a}value"), 0, "nothing was written")
 
 
+@pytest.mark.parametrize("write", [["DOC.NEW", "{a}value"], ["EVAL", "return redis.call('DOC.NEW', KEYS[1])", 1, "{a}value"]],
+                         ids=["command", "script"])
+def test_wait_does_not_count_a_replica_that_has_skipped_a_write(write):
+    _, primary, _ = start(TYPED, TYPED, None)
+    wait_until(lambda: "'typed' is not loaded" in str(primary.call("SWIM.STATUS")), "the primary knows")
+    client = primary.connect(timeout_s=30)
+    equal(client.pipeline([["SET", "{a}first", 1], ["WAIT", 1, 0]]), ["OK", 1], "a write of a built-in type")
+    client.call(*write)
+    for _ in range(2):
+        check_error(client.ask("WAIT", 1, 0), "NOREPLICAS the module 'typed' is not loaded on the replica")
+
+
 def test_a_script_that_waits_for_replicas_does_not_restore_such_a_value():
     source, target, _ = start(TYPED, REFUSING, REFUSING)
     payload = dump_of(source)

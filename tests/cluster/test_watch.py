@@ -3,7 +3,7 @@
 import pytest
 
 from harness import HOST, VERSION, Client, Cluster, check, equal, main, wait_until
-from resp import slot_of
+from resp import RespError, slot_of
 from test_moving_keys import open_slot
 
 pytestmark = [pytest.mark.module_only("a native cluster redirects instead of replying nil"), pytest.mark.also_on("8")]
@@ -130,6 +130,63 @@ def test_no_touch_is_noticed_in_spite_of_a_zero_byte(cluster):
     source, target, _ = cluster
     open_slot(SLOT, source, target)
     equal(source.connect().pipeline([["CLIENT", "NO-TOUCH", "on\0"], ["GET", KEY]]), ["OK", "0"], "the replies")
+
+
+def test_no_touch_inside_of_a_transaction_takes_effect_with_exec():
+    source, target, _ = three_servers()
+    open_slot(SLOT, source, target)
+    client = connect(source, "MULTI", "CLIENT NO-TOUCH on", f"GET {KEY}", "CLIENT NO-TOUCH off")
+    equal(client.ask("EXEC"), ["OK", "0", "OK"], "a transaction that turns it on and off")
+    equal(client.pipeline([["WATCH", KEY], ["MULTI"], ["CLIENT", "GETNAME"], ["EXEC"]])[-1], [None], "the next transaction")
+    replies = client.pipeline([["MULTI"], ["CLIENT", "NO-TOUCH", "on"], ["EXEC"], ["GET", KEY]])
+    equal(replies[-2:], [["OK"], "0"], "a transaction that leaves it on")
+
+
+def test_a_key_that_expired_before_watch_does_not_fail_a_transaction_with_no_touch(cluster):
+    primary = cluster[0]
+    primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    primary.call("PEXPIRE", KEY, 1)
+    primary.call("DEBUG", "SLEEP", 0.01)
+    client = connect(primary, "CLIENT NO-TOUCH on", f"WATCH {KEY}", "MULTI", f"INCR {NEIGHBOUR}")
+    equal(client.ask("EXEC"), [1], "EXEC")
+
+
+def test_a_key_that_expires_after_watch_fails_a_transaction_with_no_touch_at_a_replica(cluster):
+    primary, _, replica = cluster
+    primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    reader = connect(replica, "READONLY")
+
+    def watches_in_time():
+        primary.call("SET", KEY, 0, "PX", 1000)
+        cluster.wait_replicated()
+        client = connect(replica, "READONLY", "CLIENT NO-TOUCH on", f"WATCH {KEY}")
+        return reader.call("EXISTS", KEY) and client
+
+    client = wait_until(watches_in_time, "the key is watched before it expires", 60)
+    wait_until(lambda: not reader.call("EXISTS", KEY), "the key has expired")
+    equal(client.pipeline([["MULTI"], ["GET", NEIGHBOUR], ["EXEC"]])[-1], None, "EXEC")
+
+
+@pytest.mark.parametrize("statistic", ["FREQ", "IDLETIME"])
+def test_only_touch_counts_as_an_access_under_no_touch(statistic):
+    counts = {"maxmemory-policy": "allkeys-lfu", "lfu-log-factor": 0, "lfu-decay-time": 0}
+    primary = three_servers(counts if statistic == "FREQ" else None)[0]
+    client = connect(primary, "CLIENT NO-TOUCH on", "CLIENT CAPA confirmed-writes")
+    wait_until(lambda: client.call("SET", NEIGHBOUR, 1), "a confirmed write")
+    script = ["EVAL", "redis.call('get', KEYS[1]) return redis.call('append', KEYS[1], 0)", 1, KEY]
+
+    def touches(*commands):
+        primary.call("EVAL", "redis.call('restore', KEYS[1], 0, redis.call('dump', KEYS[1]), 'REPLACE', ARGV[1], 104)",
+                     1, KEY, statistic)
+        check(not any(isinstance(reply, RespError) for reply in client.pipeline(commands)), f"{commands} succeed")
+        found = primary.call("OBJECT", statistic, KEY)
+        return found != 104 if statistic == "FREQ" else not 104 <= found < 200
+
+    equal(touches(script), False, "a script")
+    equal(touches(["MULTI"], ["GET", KEY], script, ["EXEC"]), False, "a transaction with a script")
+    equal(touches(["MULTI"], ["TOUCH", NEIGHBOUR], ["GET", KEY], ["EXEC"]), False, "a transaction that touches another key")
+    equal(touches(["MULTI"], ["TOUCH", KEY], ["EXEC"]), True, "TOUCH in a transaction")
+    equal(touches(["TOUCH", KEY]), True, "TOUCH")
 
 
 def test_nothing_runs_if_the_server_ignores_the_failure_of_a_watch(cluster):

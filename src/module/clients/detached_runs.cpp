@@ -70,7 +70,7 @@ DetachedRuns::Reply DetachedRuns::perform(Ctx* timer, Run& run) {
   }
   api_.SetContextUser(timer, user);
   api_.SelectDb(timer, database_of(api_, run.client));
-  run_as_.act_for(run.client, run.resp3);
+  run_as_.act_for(timer, run.client, run.resp3);
   Reply reply = run.work(timer);
   run_as_.act_for_nobody();
   if (acl_user) api_.FreeModuleUser(acl_user);

@@ -56,12 +56,12 @@ bool HeldClients::waits_for_pause() {
 // Whoever is refused is so at once.
 bool HeldClients::runs_detached(Held& held) {
   auto& words = held.words.list;
-  if (words.empty()) return transactions_.runs_long(held.client);
+  if (words.empty()) return transactions_.runs_detached(held.client);
   ClientState* state = clients_.find(held.client);
   const int count = static_cast<int>(words.size());
   const Command* command = run_as_.find(words.data(), count);
   const Arguments arguments{api_, nullptr, count, words.data()};
-  return state && command && command->script &&
+  return state && command && (command->script || Filter::needs_to_touch(*state, *command)) &&
          filter_.router.judge({arguments, *command, *state, held.asking}).decision == core::Decision::serve;
 }
 

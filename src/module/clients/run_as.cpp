@@ -34,6 +34,20 @@ std::uint64_t RunAs::client_of(Ctx* ctx) const {
   return acting_ != 0 ? acting_ : clients_.id_of(api_, outer_ ? outer_ : ctx);
 }
 
+void RunAs::act_for(Ctx* ctx, std::uint64_t client, bool resp3) {
+  acting_ = client;
+  acting_resp3_ = resp3;
+  filter_.router.runs_without_client = true;
+  if (const ClientState* state = clients_.find(client); state != nullptr && state->no_touch)
+    filter_.untouched.begin(ctx);
+}
+
+void RunAs::act_for_nobody() {
+  acting_ = 0;
+  filter_.router.runs_without_client = false;
+  filter_.untouched.end();
+}
+
 const Command* RunAs::part_of(const Command* named, String* const* arguments, int count) const {
   if (!named || !named->container) return named;
   return count > 1 ? commands_.find(api_.text(arguments[0]), api_.text(arguments[1])) : nullptr;
@@ -45,7 +59,8 @@ const Command* RunAs::find(String* const* arguments, int count) const {
 
 CallReply* RunAs::call(Ctx* ctx, const char* format, String** arguments, int count, bool let_go) {
   const ServedClientScope served(api_,
-                                 filter_.situation.beside_others && outer_ == nullptr ? client_of(ctx) : 0);
+                                 filter_.situation.beside_others && outer_ == nullptr ? client_of(ctx) : 0,
+                                 acting_ == 0 ? ctx : nullptr);
   Ctx* before = std::exchange(outer_, outer_ ? outer_ : ctx);
   CallReply* reply =
       filter_.call_for_client(ctx, format, {arguments, static_cast<std::size_t>(count)}, let_go);

@@ -39,12 +39,8 @@ class RunAs {
         on_late_reply_(on_late_reply) {}
 
   // For contexts that are no client's (a timer's): who the commands are run for until act_for_nobody().
-  void act_for(std::uint64_t client, bool resp3) {
-    acting_ = client;
-    acting_resp3_ = resp3;
-    filter_.router.runs_without_client = client != 0;
-  }
-  void act_for_nobody() { act_for(0, false); }
+  void act_for(Ctx* ctx, std::uint64_t client, bool resp3);
+  void act_for_nobody();
 
   // Who is told of every PUBLISH and SPUBLISH that was executed here.
   using Published = std::function<void(String** words, bool shard)>;

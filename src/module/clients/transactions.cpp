@@ -199,7 +199,7 @@ void Transactions::exec(Ctx* ctx, std::uint64_t id) {
     filter_.end_own_transaction(*client);
     return void(api_.ReplyWithError(ctx, previous_errors_text));
   }
-  if (!runs_long(id)) {
+  if (!runs_detached(id)) {
     const bool asking = client->transaction_asking;
     CommandQueue queue = take(*client);
     Outcomes outcomes;
@@ -229,9 +229,14 @@ void Transactions::run_uninterrupted(Ctx* ctx, const std::function<void()>& work
   work();
 }
 
-bool Transactions::runs_long(std::uint64_t id) {
+bool Transactions::runs_detached(std::uint64_t id) {
   ClientState* client = clients_.find(id);
-  return client && !client->aborted && filter_.queues.of(id).runs_long &&
+  if (client == nullptr || client->aborted) return false;
+  const CommandQueue& queue = filter_.queues.of(id);
+  const auto touches = [&](const auto& entry) {
+    return entry.command != nullptr && Filter::needs_to_touch(*client, *entry.command);
+  };
+  return (queue.runs_long || (client->no_touch && std::ranges::any_of(queue.commands, touches))) &&
          decide(*client) == core::Decision::serve;
 }
 

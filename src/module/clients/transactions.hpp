@@ -47,7 +47,7 @@ class Transactions {
   // Whether this client's EXEC has to wait, as of now (Decision::hold).
   bool waits(std::uint64_t client);
   // Whether it has to run outside of the client's command (detached_runs.hpp), and that as work.
-  bool runs_long(std::uint64_t client);
+  bool runs_detached(std::uint64_t client);
   DetachedRuns::Work exec_later(std::uint64_t client);
   // Scripts of a client that cannot wait for them.
   void run_uninterrupted(Ctx* ctx, const std::function<void()>& work);

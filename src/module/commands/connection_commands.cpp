@@ -73,9 +73,7 @@ bool before_client(Filter& filter, const Call& call) {
   const Arguments& arguments = call.arguments;
   if (filter.foresee(call) == Access::Verdict::refused) return false;
   if (arguments.has(1, "pause")) filter.fence.pause_begins();
-  if (bool& state = call.client.no_touch; arguments.has(1, "no-touch"))
-    state =
-        arguments.has_option(2, "on") || (state && (call.client.in_transaction || !arguments.has(2, "off")));
+  if (arguments.has_option(1, "no-touch")) call.client.no_touch_may_change = true;
   // A server outside of cluster mode would send who can that to its primary by a name of its own.
   for (int i = 2; arguments.has(1, "capa") && i < arguments.count; ++i) {
     const bool confirmed = arguments.has(i, "confirmed-writes");
@@ -193,6 +191,11 @@ bool before_psync(Filter& filter, const Call& call) {
 bool before_wait(Filter& filter, const Call& call) {
   const Arguments& words = call.arguments;
   if (filter.situation.native_replica || words.count != 3) return false;
+  if (call.client.has_skipped_write && !call.client.in_transaction) {
+    const std::string missing = filter.hooks.missing_at_replica(std::nullopt);
+    call.client.has_skipped_write = !missing.empty();
+    if (!missing.empty()) return filter.replacement.fail(call, "NOREPLICAS " + missing), true;
+  }
   if (call.client.in_transaction && !filter.table.policy.routes_by_slot) return false;
   if (filter.cannot_wait(call.client)) return false;  // the server can have it wait, and counts as natively
   if (positive(words[1]).value_or(0) == 0 || !positive(words[2])) return false;

@@ -49,15 +49,16 @@ struct ClientState {
   std::uint64_t order_took_us = 0;  // as INFO COMMANDSTATS counts it, if this module counts the command there
   bool order_is_unchecked = false;  // The filter could not tell whether the client may run the command.
   bool readonly = false;
-  bool asking = false;             // for the next command only
-  bool caching = false;            // CLIENT CACHING YES, likewise
-  bool authenticated = false;      // as far as we know (access.hpp)
-  bool may_be_subscribed = false;  // SUBSCRIBE or one of its kin was passed on
-  bool resp3 = false;              // the server said so since the last HELLO
-  bool no_touch = false;           // CLIENT NO-TOUCH
-  bool may_track = false;          // CLIENT TRACKING
-  bool waits_for_us = false;       // blocked in waiting_clients.hpp
-  bool is_server = false;          // it told its version (REPLCONF), before it asks for a replication stream
+  bool asking = false;               // for the next command only
+  bool caching = false;              // CLIENT CACHING YES, likewise
+  bool authenticated = false;        // as far as we know (access.hpp)
+  bool may_be_subscribed = false;    // SUBSCRIBE or one of its kin was passed on
+  bool resp3 = false;                // the server said so since the last HELLO
+  bool no_touch = false;             // CLIENT NO-TOUCH
+  bool no_touch_may_change = false;  // That command was sent, and may have run since the flag was read.
+  bool may_track = false;            // CLIENT TRACKING
+  bool waits_for_us = false;         // blocked in waiting_clients.hpp
+  bool is_server = false;  // it told its version (REPLCONF), before it asks for a replication stream
   // Answered when no failover can lose what it reads; as_set: by swim.min-sync-replicas.
   enum class Confirms : std::uint8_t { as_set, yes, no };
   Confirms confirms = Confirms::as_set;
@@ -66,6 +67,7 @@ struct ClientState {
   // The server runs its current command. If that writes, the reply is held for confirmation.
   enum class Reply : std::uint8_t { is_free, awaits_write, is_held };
   Reply reply = Reply::is_free;
+  bool has_skipped_write = false;  // It has written with a module that a replica lacked.
   bool sent_script_since_multi = false;
   bool watching = false;
   bool transaction_asking = false;  // ASKING before MULTI holds for the whole transaction.
@@ -85,6 +87,7 @@ struct ClientState {
   bool waits_harmlessly() const {
     return waits_for_us || order != Order::none || (is_in_module ? !waiting_writes : waiting_slot != no_slot);
   }
+  bool may_have_no_touch() const { return no_touch || no_touch_may_change; }
   void begin_own_transaction(bool after_asking) {
     own_transaction = true;
     aborted = false;

@@ -94,6 +94,7 @@ void read_command(const Reader& read, CallReply* reply, CommandTable& table) {
   command.blocking = read.has(flags, "blocking");
   command.deny_oom = read.has(flags, "denyoom");
   command.noscript = read.has(flags, "noscript");
+  command.no_auth = read.has(flags, "no_auth");
   command.no_multi = read.has(flags, "no_multi");
   const auto asks = [&](std::string_view flag, unsigned check) { return read.has(flags, flag) ? check : 0U; };
   command.checks = asks("write", Checks::write) | asks("denyoom", Checks::deny_oom) |

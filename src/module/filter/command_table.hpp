@@ -88,6 +88,7 @@ struct Command {
   bool blocking = false;  // may wait for its keys
   bool noscript = false;
   bool deny_oom = false;
+  bool no_auth = false;       // A client may send it before it has logged in.
   bool no_multi = false;      // refused inside of a transaction
   bool names_no_key = false;  // the argument that routes it is no key
   bool silent = false;        // may change keys without a notification

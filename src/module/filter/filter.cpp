@@ -57,6 +57,16 @@ Filter::Filter(const Api& server, Ctx* context, const CommandTable& commands, Sp
       specials_(specials),
       clients_(clients) {}
 
+// The server may refuse CLIENT NO-TOUCH, or queue it, so the result is read from the server.
+KeyLookup Filter::lookup_for(ClientState& client) const {
+  if (client.no_touch_may_change) {
+    const ListedClient listed = list_client(api, ctx, client.id);
+    client.no_touch = listed.no_touch || listed.id == 0;
+    client.no_touch_may_change = client.in_transaction;
+  }
+  return client.no_touch ? lookup_without_touching(api) : KeyLookup::open;
+}
+
 // Nearly all commands end at passes_at_once().
 void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   const Arguments arguments{api, filter, api.CommandFilterArgsCount(filter)};
@@ -67,7 +77,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
   if (situation.beside_others) client = clients_.verified(client, client_address(filter));
   if (!command && OrderNames::is_internal(arguments[0])) return on_own_name(arguments, client);
   if (!client) return on_nobodys_command(id, command, arguments);
-  const KeyLookupScope lookup(api, client->no_touch ? lookup_without_touching(api) : KeyLookup::open);
+  const KeyLookupScope lookup(api, client->may_have_no_touch() ? lookup_for(*client) : KeyLookup::open);
   if (situation.counting_usage && calls_ == 0) hooks.before(id);
   if (situation.script_silence != Duration{} && command && may_run_script(*command, *client))
     announce_script();
@@ -125,7 +135,9 @@ Access::Verdict Filter::foresee(const Call& call) {
 }
 
 void Filter::note_effects(const Command& command, const Arguments& arguments) {
-  if (command.of_module) return note_write_of_module(command, arguments);
+  untouched.before(command, arguments);
+  if (command.of_module)
+    return note_write_of_module(command, arguments, clients_.find(inner.running_client()));
   if (command.plain) return;
   if (command.name.starts_with("function")) router.functions_changed();
   if (command.name.starts_with("acl") || command.special == Special::password) access.users_changed();
@@ -145,7 +157,8 @@ void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const 
     if (is_stream(inner.client())) return on_trusted_call(arguments);
   }
   if (command->of_module && refuses_unconfirmable(*command, arguments)) return;
-  if (command->of_module) note_write_of_module(*command, arguments);
+  if (command->of_module) note_write_of_module(*command, arguments, clients_.find(inner.running_client()));
+  untouched.before(*command, arguments);
   inner.on_command(*command, arguments);
 }
 

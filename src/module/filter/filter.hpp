@@ -24,6 +24,7 @@
 #include "module/filter/router.hpp"
 #include "module/filter/shard_subscribers.hpp"
 #include "module/filter/step_down.hpp"
+#include "module/filter/untouched_keys.hpp"
 #include "module/filter/watches.hpp"
 
 namespace vswim::module {
@@ -100,6 +101,10 @@ class Filter {
   bool must_run_transaction(const ClientState& client, bool has_watch_or_caching) const {
     return confirms(client) || (has_watch_or_caching && api.key_lookup == KeyLookup::approximate);
   }
+  // Valkey 8.0 exempts TOUCH from NO-TOUCH only if it is the client's own command. So this module has to run it without a client.
+  static bool needs_to_touch(const ClientState& client, const Command& command) {
+    return client.no_touch && command.name == "touch";
+  }
   // For a command that runs without passing the filter on its own. It may change what is cached about functions or users, or write
   // without a notification.
   void note_effects(const Command& command, const Arguments& arguments);
@@ -152,6 +157,7 @@ class Filter {
   ShardSubscribers subscribers;
   StepDown step_down{api, ctx, table, fence};
   Watches watches{api, ctx, table, router};
+  UntouchedKeys untouched{api, router};
   CommandQueues queues{api};
   Counters counters;
   std::set<std::uint64_t> put_off;  // clients whose command CLIENT PAUSE may still hold in the server
@@ -164,7 +170,8 @@ class Filter {
   // commands and other clients' (the server serves some while a script is slow) are judged as ever.
   void on_command_during_call(FilterCtx* filter);
   void on_command_of_module(const Call& call);
-  void note_write_of_module(const Command& command, const Arguments& arguments);
+  void note_write_of_module(const Command& command, const Arguments& arguments, ClientState* client);
+  KeyLookup lookup_for(ClientState& client) const;
   bool refuses_unconfirmable(const Command& command, const Arguments& arguments);
   void on_trusted_call(const Arguments& arguments);
   void on_own_name(const Arguments& arguments, ClientState* client);

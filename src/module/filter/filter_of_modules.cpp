@@ -10,16 +10,17 @@ namespace vswim::module {
 void Filter::on_command_of_module(const Call& call) {
   ClientState& client = call.client;
   client.rights_of = 0;
-  note_write_of_module(call.command, call.arguments);
+  note_write_of_module(call.command, call.arguments, &client);
   client.waiting_slot = router.slots_of(call.command, call.arguments).slot;
   client.waiting_writes = call.command.write || call.command.may_write || call.command.container;
   client.is_in_module = somebody_may_wait = true;
 }
 
 // A write of another module need not raise a notification.
-void Filter::note_write_of_module(const Command& command, const Arguments& arguments) {
+void Filter::note_write_of_module(const Command& command, const Arguments& arguments, ClientState* client) {
   const Command* part = command.container ? router.subcommand(command, arguments) : &command;
   if (part == nullptr || !part->of_module || !part->write) return;
+  if (client != nullptr && !why_unconfirmable(*part, arguments).empty()) client->has_skipped_write = true;
   for (const String* key : router.keys_of(*part, arguments)) hooks.may_change(core::key_slot(api.text(key)));
 }
 

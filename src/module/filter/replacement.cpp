@@ -92,7 +92,8 @@ void Replacement::inner_order(const Arguments& arguments, unsigned checks) {
 }
 
 String* Replacement::name_for(const Call& call, Access::Verdict rights, unsigned checks) const {
-  const bool may_lack_password = rights == Access::Verdict::unknown && !call.client.authenticated;
+  const bool may_lack_password = rights == Access::Verdict::unknown && !call.client.authenticated &&
+                                 !(call.command.of_module && call.command.no_auth);
   return names_.with(may_lack_password ? checks | Checks::password : checks);
 }
 

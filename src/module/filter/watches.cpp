@@ -17,10 +17,11 @@ void Watches::on_watch(const Call& call, bool is_for_reading, bool module_runs) 
   Watch& watch = watches_[call.client.id];
   if (!std::exchange(call.client.watching, true)) watch = {};
   const int database = table_.policy.has_all_databases ? database_of(api_, call.client.id) : 0;
+  const bool looks_up = module_runs && api_.key_lookup != KeyLookup::approximate;
   for (int i = 1; i < call.arguments.count; ++i) {
     Name name{database, call.arguments[i]};
     const WatchedKey watched{call.asking, is_for_reading,
-                             module_runs ? std::optional(exists(name, false)) : std::nullopt};
+                             looks_up ? std::optional(exists(name, false)) : std::nullopt};
     watch.keys.emplace(std::move(name), watched);
   }
 }

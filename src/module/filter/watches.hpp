@@ -42,7 +42,7 @@ class Watches {
   struct WatchedKey {
     bool asking = false;
     bool is_for_reading = false;
-    std::optional<bool> existed;  // It is only known if the module was going to run the transaction.
+    std::optional<bool> existed;  // It is only looked up if the module was going to run the transaction.
   };
   using Name = std::pair<int, std::string>;  // a database and a key
   struct Watch {

@@ -98,10 +98,10 @@ BlockedClient* block_call(BlockedCall call, long long timeout_ms, const Block& b
                               : block(call.reply != nullptr ? call_back<&BlockedCall::reply> : nullptr,
                                       may_time_out ? call_back<&BlockedCall::time_out> : nullptr, timeout_ms);
   calls().remove(handle);  // An earlier handle may have had the same address.
+  if (handle != nullptr) ++count_of_calls;
   if (client == nullptr || handle == nullptr) return handle;
   call.client = client->id;
   calls().add(handle, call);
-  ++count_of_calls;
   return handle;
 }
 

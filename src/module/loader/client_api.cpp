@@ -12,6 +12,7 @@ namespace {
 
 std::atomic<bool> is_in_transaction = false;  // Threads ask for their context's flags too.
 std::map<std::uint64_t, User*> module_users;  // by client
+Ctx* served_context = nullptr;
 
 const Api& server() { return guests().api; }
 
@@ -19,7 +20,18 @@ unsigned long long client_id(Ctx* ctx) {
   return served_client() != nullptr ? served_client()->id : server().GetClientId(ctx);
 }
 
+// The server refuses to log in the client of a call.
+Ctx* context_to_log_in(Ctx* ctx) {
+  return served_client() != nullptr && served_context != nullptr ? served_context : ctx;
+}
+
+int authenticate_as_acl_user(Ctx* ctx, const char* name, std::size_t length, void* on_change, void* data,
+                             std::uint64_t* id) {
+  return server().AuthenticateClientWithACLUser(context_to_log_in(ctx), name, length, on_change, data, id);
+}
+
 int authenticate_client(Ctx* ctx, User* user, void* on_change, void* data, std::uint64_t* id) {
+  ctx = context_to_log_in(ctx);
   const int status = server().AuthenticateClientWithUser(ctx, user, on_change, data, id);
   if (status == api_ok) module_users[server().GetClientId(ctx)] = user;
   return status;
@@ -42,9 +54,16 @@ User* module_user_of(std::uint64_t client) {
 
 void forget_module_user(std::uint64_t client) { module_users.erase(client); }
 
-ServedClientScope::ServedClientScope(const Api& api, std::uint64_t client)
-    : api_(api), before_(api.served_client) {
-  if (client != 0 && api.GetClientInfoById(&info_, client) == api_ok) api.served_client = &info_;
+ServedClientScope::ServedClientScope(const Api& api, std::uint64_t client, Ctx* own_context)
+    : api_(api), before_(api.served_client), context_before_(served_context) {
+  if (client == 0 || api.GetClientInfoById(&info_, client) != api_ok) return;
+  api.served_client = &info_;
+  served_context = own_context;
+}
+
+ServedClientScope::~ServedClientScope() {
+  api_.served_client = before_;
+  served_context = context_before_;
 }
 
 // valkey-search delays the reply to a write unless it is told of a transaction or a script, and does not ask whether it may.
@@ -69,6 +88,7 @@ Substitutes client_functions() {
   static const Substitute all[] = {{"GetContextFlags", context_flags},
                                    {"GetClientId", client_id},
                                    {"GetClientInfoById", client_info},
+                                   {"AuthenticateClientWithACLUser", authenticate_as_acl_user},
                                    {"AuthenticateClientWithUser", authenticate_client}};
   return all;
 }

@@ -22,10 +22,11 @@ User* module_user_of(std::uint64_t client);
 void forget_module_user(std::uint64_t client);
 
 // While it exists, other modules are told that this client has sent the command. The id 0 changes nothing.
+// If the client's own context is given, they can log the client in.
 class ServedClientScope {
  public:
-  ServedClientScope(const Api& api, std::uint64_t client);
-  ~ServedClientScope() { api_.served_client = before_; }
+  ServedClientScope(const Api& api, std::uint64_t client, Ctx* own_context = nullptr);
+  ~ServedClientScope();
   ServedClientScope(const ServedClientScope&) = delete;
   ServedClientScope& operator=(const ServedClientScope&) = delete;
   bool is_connected() const { return api_.served_client == &info_; }
@@ -33,6 +34,7 @@ class ServedClientScope {
  private:
   const Api& api_;
   const ClientInfo* before_;
+  Ctx* context_before_;
   ClientInfo info_;
 };
 

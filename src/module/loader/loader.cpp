@@ -53,7 +53,8 @@ std::string load_own_module(const Api& api, Ctx* ctx) {
 
 // The files of the modules that were loaded without the loader.
 std::vector<std::string> paths_of_plain_modules(const Api& api, Ctx* ctx) {
-  const Reply list(api, api.Call(ctx, "MODULE", "c", "LIST"));
+  const Api& with_renamed_commands = guests().host != nullptr ? *guests().host : api;
+  const Reply list(api, with_renamed_commands.Call(ctx, "MODULE", "c", "LIST"));
   std::vector<std::string> paths;
   for (std::size_t i = 0; !list.failed() && i < api.CallReplyLength(list.get()); ++i) {
     CallReply* fields = api.CallReplyArrayElement(list.get(), i);

@@ -189,6 +189,10 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(long long, GetAbsExpire, (Key*))                                                                         \
   X(long long, GetExpire, (Key*))                                                                            \
   X(void, CloseKey, (Key*))                                                                                  \
+  X(int, GetLRU, (Key*, long long*))                                                                         \
+  X(int, SetLRU, (Key*, long long))                                                                          \
+  X(int, GetLFU, (Key*, long long*))                                                                         \
+  X(int, SetLFU, (Key*, long long))                                                                          \
   X(const String*, GetKeyNameFromModuleKey, (Key*))                                                          \
   X(String*, CreateString, (Ctx*, const char*, std::size_t))                                                 \
   X(void, FreeString, (Ctx*, String*))                                                                       \
@@ -235,6 +239,7 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(void, SignalKeyAsReady, (Ctx*, String*))                                                                 \
   X(int, AbortBlock, (BlockedClient*))                                                                       \
   X(void*, BlockClientGetPrivateData, (BlockedClient*))                                                      \
+  X(int, AuthenticateClientWithACLUser, (Ctx*, const char*, std::size_t, void*, void*, std::uint64_t*))      \
   X(int, AuthenticateClientWithUser, (Ctx*, User*, void*, void*, std::uint64_t*))                            \
   X(void*, GetBlockedClientPrivateData, (Ctx*))                                                              \
   X(void, SetDisconnectCallback, (BlockedClient*, DisconnectFunction))                                       \

@@ -31,6 +31,7 @@ ListedClient parse_line(std::string_view line) {
       client.replica = value.find('S') != std::string_view::npos;
       client.primary = value.find('M') != std::string_view::npos;
       client.keeps_memory = value.find('e') != std::string_view::npos;
+      client.no_touch = value.find('T') != std::string_view::npos;
       client.watch_has_failed = value.find('d') != std::string_view::npos;
       client.subscribed = value.find('P') != std::string_view::npos;
     } else if (name == "ssub") {

@@ -22,6 +22,7 @@ struct ListedClient {
   bool primary = false;  // the link to the server we replicate from
   bool subscribed = false;
   bool keeps_memory = false;      // CLIENT NO-EVICT
+  bool no_touch = false;          // CLIENT NO-TOUCH
   bool watch_has_failed = false;  // Its next EXEC runs nothing.
   std::int64_t queued = -1;       // The number of commands in its MULTI, or -1 outside of one.
   int protocol = 0, database = 0;

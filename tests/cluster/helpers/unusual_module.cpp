@@ -251,6 +251,7 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
         ctx, string_changes, [](Ctx* own, int, const char*, String*) { return count_ranges(own); });
   ValkeyModule_CreateCommand(ctx, "odd.alone", tell_flags, "no-cluster", 0, 0, 0);
   ValkeyModule_CreateCommand(ctx, "odd.who", tell_client, "write", 1, 1, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.login", become, "write no-auth", 2, 2, 1);
   ValkeyModule_CreateCommand(ctx, "odd.pop", pop, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.bpop", pop, "write blocking", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.soon", call_soon, "write", 2, 2, 1);
