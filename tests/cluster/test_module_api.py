@@ -247,7 +247,6 @@ def test_a_client_that_a_module_logs_in_as_another_user_loses_its_rights_at_once
 
 
 @only_with_module
-@only_with_module
 @with_and_without_loader
 def test_a_confirmed_command_can_log_its_client_in(line):
     first, _, _ = two_shards(line, {"swim.min-sync-replicas": 1})
@@ -261,6 +260,7 @@ def test_a_confirmed_command_can_log_its_client_in(line):
     equal(client.pipeline([["ODD.LOGIN", "guest", HERE], ["ACL", "WHOAMI"], ["GET", HERE]]), [0, "guest", "1"], "the replies")
 
 
+@only_with_module
 def test_a_child_of_a_module_does_not_disturb_the_node():
     cluster = two_shards(through_loader(UNUSUAL))
     for ended in range(1, 4):
