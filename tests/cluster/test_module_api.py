@@ -166,6 +166,18 @@ def test_confirmed_commands_that_delete_a_key_survive_a_delayed_reply():
     equal(source.call("MIGRATE", target.host, target.port, HERE, 0, 5000), "OK", "MIGRATE")
 
 
+@pytest.mark.module_only("natively, the server ends")
+@pytest.mark.parametrize("caller", [["ODD.THREAD", 0], ["ODD.CALL"]], ids=["thread", "command"])
+def test_a_module_cannot_write_during_a_pause(caller):
+    server = two_shards()[0]
+    server.call("CLIENT", "PAUSE", 60_000, "WRITE")
+    for write in ["SET", HERE, 1], ["EVAL", "return redis.call('SET', KEYS[1], 1)", 1, HERE]:
+        check("TRYAGAIN" in str(reply := server.ask(*caller, "!", *write)), f"{write} is refused: {reply}")
+    equal(server.call(*caller, "EVAL_RO", "return redis.call('EXISTS', KEYS[1])", 1, HERE), 0, "a script that reads")
+    server.call("CLIENT", "UNPAUSE")
+    equal(server.call("GET", HERE), None, "the value")
+
+
 @only_with_module
 def test_a_thread_cannot_write_while_the_primary_hands_over():
     """It would acknowledge a write that the successor may lack."""

@@ -38,6 +38,15 @@ bool InnerCommands::user_may(const Arguments& arguments) {
 
 bool InnerCommands::is_of_script() const { return (api_.GetContextFlags(ctx_) & context_flag::script) != 0; }
 
+// The server ends if another module replicates a call during CLIENT PAUSE. A transaction that has begun the pause may still write.
+bool InnerCommands::is_paused(const Command& command, const Arguments& arguments) const {
+  if (!api_.writes_are_paused()) return false;
+  if (command.special == Special::publish && table_.policy.routes_by_slot)
+    return false;  // The bus carries it.
+  return (router_.checks_of(command, arguments) & (Checks::write | Checks::may_replicate)) != 0 &&
+         (api_.GetContextFlags(ctx_) & (context_flag::script | context_flag::multi)) == 0;
+}
+
 // A native cluster makes a module's call return null, and many modules check for nothing else. So does an unknown command.
 void InnerCommands::refuse(const Arguments& arguments, const std::string& text) {
   if (!is_of_script()) return arguments.replace_with(text);
@@ -75,6 +84,7 @@ void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
 void InnerCommands::on_command(const Command& command, const Arguments& arguments) {
   const Command* actual = &command;
   if (command.container && arguments.count > 1) actual = commands_.find(arguments[0], arguments[1]);
+  if (is_paused(command, arguments)) return refuse(arguments, "TRYAGAIN Writes are paused");
   if (!table_.policy.routes_by_slot) return in_set(actual ? *actual : command, arguments);
   const bool ours = router_.is_answered_here(command, arguments);
   if (!actual && !ours) return;

@@ -64,6 +64,7 @@ class InnerCommands {
   };
   const Outermost& outer() const { return user_script_runs() ? of_script_ : current_; }
   void in_set(const Command& command, const Arguments& arguments);
+  bool is_paused(const Command& command, const Arguments& arguments) const;
   bool is_of_script() const;
   bool user_may(const Arguments& arguments);
   std::string error_text(const Command& command, core::Slot slot) const;
