@@ -30,10 +30,9 @@ size_t nallocx(size_t size, int flags) {
   return size;
 }
 
-#ifdef __SANITIZE_ADDRESS__
-/* This allocator is not locked around fork, as jemalloc is: a child that saves may wait for ever for a lock
- * that another thread of its parent had. Such a child is ended, and the server tries again. The keeper is
- * forked before there are threads, and stays. */
+/* Unlike jemalloc, neither sanitizer of g++ 12 locks its allocator around fork: a child that saves may wait
+ * for ever for a lock that another thread of its parent had. Such a child is ended, and the server tries
+ * again. The keeper is forked before there are threads, and stays. */
 static int had_threads;
 
 static void before_fork(void) { had_threads = !__libc_single_threaded; }
@@ -49,4 +48,3 @@ static void in_child(void) {
 __attribute__((constructor)) static void limit_children(void) {
   if (pthread_atfork(before_fork, NULL, in_child) != 0) abort();
 }
-#endif
