@@ -164,7 +164,10 @@ def test_a_key_that_expires_after_watch_fails_a_transaction_with_no_touch_at_a_r
 
     client = wait_until(watches_in_time, "the key is watched before it expires", 60)
     wait_until(lambda: not reader.call("EXISTS", KEY), "the key has expired")
-    equal(client.pipeline([["MULTI"], ["GET", NEIGHBOUR], ["EXEC"]])[-1], None, "EXEC")
+    late = connect(replica, "READONLY", "CLIENT NO-TOUCH on", f"WATCH {KEY}")
+    transaction = [["MULTI"], ["EXISTS", KEY], ["EXEC"]]
+    equal(client.pipeline(transaction)[-1], None, "EXEC")
+    equal(late.pipeline(transaction)[-1], [0], "EXEC of a client that has watched the key after it expired")
 
 
 @pytest.mark.parametrize("statistic", ["FREQ", "IDLETIME"])

@@ -54,6 +54,12 @@ bool Watches::fail(const ClientState& client, Watch& watch, std::string_view key
   return watch.has_failed;
 }
 
+void Watches::signal(const Name& name) {
+  api_.SelectDb(ctx_, name.first);
+  signal_modified(api_, ctx_, name.second);
+  api_.SelectDb(ctx_, 0);
+}
+
 // With `deletes`, a key that has expired is deleted if that is allowed now.
 bool Watches::exists(const Name& name, bool deletes) {
   Strings key(api_);
@@ -66,15 +72,16 @@ bool Watches::exists(const Name& name, bool deletes) {
 }
 
 // The server notices that a watched key has expired only at its own EXEC, or when it deletes the key, which it may not do during a
-// pause.
+// pause or as a replica.
 bool Watches::is_intact(const ClientState& client, bool write, Instant now) {
   const Watch* watch = find(client);
   if (watch == nullptr || is_interrupted(client, write, now)) return false;
   for (const auto& [name, watched] : watch->keys) {
     if (exists(name, true)) continue;
-    // If the key is still stored, it has expired, and that may have happened after WATCH.
+    if (watched.existed.value_or(false)) return false;
+    // If the key is still stored, it has expired. The server heeds the signal only if that happened after WATCH.
     const KeyLookupScope stored(api_, KeyLookup::approximate);
-    if (watched.existed ? *watched.existed : exists(name, false)) return false;
+    if (!watched.existed && exists(name, false)) signal(name);
   }
   return !list_client(api_, ctx_, client.id).watch_has_failed;
 }

@@ -51,6 +51,7 @@ class Watches {
   };
   Watch* find(const ClientState& client);
   bool fail(const ClientState& client, Watch& watch, std::string_view key);
+  void signal(const Name& name);
   bool exists(const Name& name, bool deletes);
 
   const Api& api_;
