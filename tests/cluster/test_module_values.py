@@ -78,8 +78,8 @@ def test_wait_does_not_count_a_replica_that_has_skipped_a_write(write):
     client = primary.connect(timeout_s=30)
     equal(client.pipeline([["SET", "{a}first", 1], ["WAIT", 1, 0]]), ["OK", 1], "a write of a built-in type")
     client.call(*write)
-    for _ in range(2):
-        check_error(client.ask("WAIT", 1, 0), "NOREPLICAS the module 'typed' is not loaded on the replica")
+    for wait in ["WAIT", 1, 0], ["WAITAOF", 0, 1, 0], ["WAIT", 1, 0]:
+        check_error(client.ask(*wait), "NOREPLICAS the module 'typed' is not loaded on the replica")
 
 
 def test_a_script_that_waits_for_replicas_does_not_restore_such_a_value():

@@ -191,11 +191,7 @@ bool before_psync(Filter& filter, const Call& call) {
 bool before_wait(Filter& filter, const Call& call) {
   const Arguments& words = call.arguments;
   if (filter.situation.native_replica || words.count != 3) return false;
-  if (call.client.has_skipped_write && !call.client.in_transaction) {
-    const std::string missing = filter.hooks.missing_at_replica(std::nullopt);
-    call.client.has_skipped_write = !missing.empty();
-    if (!missing.empty()) return filter.replacement.fail(call, "NOREPLICAS " + missing), true;
-  }
+  if (filter.refuses_to_count_replicas(call)) return true;
   if (call.client.in_transaction && !filter.table.policy.routes_by_slot) return false;
   if (filter.cannot_wait(call.client)) return false;  // the server can have it wait, and counts as natively
   if (positive(words[1]).value_or(0) == 0 || !positive(words[2])) return false;
@@ -211,6 +207,11 @@ void answer_wait(const CommandContext& context, Ctx* ctx, const std::vector<Stri
 bool before_acl(Filter& filter, const Call&) {
   filter.access.users_changed();
   return false;
+}
+
+bool before_waitaof(Filter& filter, const Call& call) {
+  return call.arguments.count == 4 && positive(call.arguments[2]).value_or(0) > 0 &&
+         filter.refuses_to_count_replicas(call);
 }
 
 bool before_function(Filter& filter, const Call&) {

@@ -24,6 +24,7 @@ bool before_psync(Filter& filter, const Call& call);
 bool before_acl(Filter& filter, const Call& call);
 bool before_function(Filter& filter, const Call& call);
 bool before_wait(Filter& filter, const Call& call);
+bool before_waitaof(Filter& filter, const Call& call);
 void answer_wait(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);
 
 }  // namespace vswim::module

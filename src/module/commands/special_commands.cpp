@@ -98,6 +98,7 @@ constexpr SpecialCommand special_commands[] = {
 
     // ---- what no failover may lose ----
     {.kind = Special::wait, .before = before_wait, .answer = answer_wait},
+    {.kind = Special::wait_for_files, .before = before_waitaof},
 
     // ---- what the server counts by the names of orders ----
     {.kind = Special::latency, .ours = asks_for_histograms, .answer = answer_histograms},

@@ -65,6 +65,7 @@ constexpr std::pair<std::string_view, Special> special_names[] = {{"cluster", Sp
                                                                   {"xreadgroup", Special::stream_read},
                                                                   {"module", Special::module_load},
                                                                   {"wait", Special::wait},
+                                                                  {"waitaof", Special::wait_for_files},
                                                                   {"latency", Special::latency},
                                                                   {"ping", Special::ping},
                                                                   {"role", Special::role}};

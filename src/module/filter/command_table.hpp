@@ -51,6 +51,7 @@ enum class Special : std::uint8_t {
   stream_read,
   module_load,
   wait,
+  wait_for_files,
   latency,
   ping,
   role,

@@ -101,6 +101,8 @@ class Filter {
   bool must_run_transaction(const ClientState& client, bool has_watch_or_caching) const {
     return confirms(client) || (has_watch_or_caching && api.key_lookup == KeyLookup::approximate);
   }
+  // Replies with an error if a replica lacks the module that the client has written with.
+  bool refuses_to_count_replicas(const Call& call);
   // Valkey 8.0 exempts TOUCH from NO-TOUCH only if it is the client's own command. So this module has to run it without a client.
   static bool needs_to_touch(const ClientState& client, const Command& command) {
     return client.no_touch && command.name == "touch";

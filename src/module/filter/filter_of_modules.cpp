@@ -37,6 +37,15 @@ std::string Filter::why_unconfirmable(const Command& command, const Arguments& a
   return missing.empty() ? "" : "NOREPLICAS " + missing;
 }
 
+// An error inside a transaction would discard it, although WAIT does not wait there.
+bool Filter::refuses_to_count_replicas(const Call& call) {
+  if (!call.client.has_skipped_write || call.client.in_transaction || situation.native_replica) return false;
+  const std::string missing = hooks.missing_at_replica(std::nullopt);
+  call.client.has_skipped_write = !missing.empty();
+  if (!missing.empty()) replacement.fail(call, "NOREPLICAS " + missing);
+  return !missing.empty();
+}
+
 bool Filter::refuses_unconfirmable(const Command& command, const Arguments& arguments) {
   const ClientState* client = clients_.find(inner.running_client());
   const Command* part = command.container ? router.subcommand(command, arguments) : &command;
