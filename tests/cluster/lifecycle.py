@@ -60,9 +60,16 @@ class Jobs(Subject):
             client.answers_within(worker.rng.choice((0, 0.01, 0.1)))
             worker.drop(address)
 
+    def change_connection(self, worker):
+        """With NO-TOUCH, and after a login by another module, commands take other paths through the filter."""
+        changes = [["CLIENT", "NO-TOUCH", "on"], ["CLIENT", "NO-TOUCH", "off"], ["TOUCH", self.key]]
+        worker.ask(self.key, [worker.rng.choice(changes + [["ODD.LOGIN", "default", self.key]] * self.has_modules)])
+
     def step(self, worker):
         if self.has_modules and worker.rng.random() < 0.05:
             self.abandon_a_wait(worker)
+        if worker.rng.random() < 0.1:
+            self.change_connection(worker)
         look = self.do(worker, "look", None, ["EVAL", self.LOOK, 1, self.key], result=lambda replies: set(map(int, replies[0])))
         if look.outcome != DONE:
             return
