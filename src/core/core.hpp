@@ -61,6 +61,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   // A cluster that forms itself: so many shards, each with so many replicas. 0 shards: it does not.
   std::int64_t shards = 0, replicas = 1;
   bool rebalance = false;             // and as many shards as its servers are enough for
+  bool drain = false;                 // This server is to give up its data (placement/draining.hpp).
   std::vector<ServerAddress> follow;  // servers of another cluster, whose place this one is to take
   std::string cluster_name;           // Followers with another one belong to another standby.
   bool advises_witnesses = true;      // tells the provider who had better not be one

@@ -73,7 +73,7 @@ void Turns::tick() {
   parts.epoch.resolve_ties();
   parts.changes.election.advise_rank();
   parts.slot_jobs.drop_lost_keys();
-  tick_all(parts.role, parts.replica_migration, parts.emptied_shard);
+  tick_all(parts.role, parts.replica_migration, parts.draining, parts.emptied_shard);
   if (parts.changes.may_move()) parts.relocation.return_home();
   tick_all(parts.witness_advice, parts.policy, parts.formation);
 }
@@ -132,7 +132,7 @@ void Turns::reset_shard(const contract::Reset& reset) {
       node.shard().is_nil();  // What clients have asked for so far was waiting for this log.
   parts.role.on_new_log(reset.own_shard);
   reset_all(parts.rights, parts.relocation, parts.policy, parts.changes, parts.replica_migration,
-            parts.emptied_shard, parts.formation, publisher);
+            parts.draining, parts.emptied_shard, parts.formation, publisher);
   if (stays_primary) parts.changes.restart.on_elected();
   node.log.reset(reset.namespace_number);
   if (is_first) return;

@@ -25,10 +25,12 @@ core::Settings core_settings(const NodeConfig& config) {
   settings.serve_without_majority = config.serve_without_majority;
   settings.advises_witnesses = config.advises_witnesses;
   settings.slots = config.slots;
-  settings.takes_wishes = !config.slots;  // A set gives its data only to servers that say so.
+  settings.takes_wishes =
+      !config.slots || config.shards != 0;  // A set gives its data only to servers that say so.
   settings.follow = config.follow;
   settings.shards = config.shards;
   settings.replicas = config.replicas;
+  settings.drain = config.drain;
   settings.rebalance = config.rebalance;
   settings.repl_ping_period = seconds(1);
   settings.server_version = "9.1.2";
@@ -438,6 +440,13 @@ void Node::shut_down() {
       report_engine(now, true);  // an heir is compared with the very last write
       core_->begin_graceful_end(now);
     });
+  });
+}
+
+void Node::reconfigure() {
+  if (!alive()) return;
+  main_lane_.post(queue_latency(), [this] {
+    on_main_thread([&](Instant now) { core_->configure(now, core_settings(config_)); });
   });
 }
 

@@ -34,6 +34,7 @@ class Forming {
     calm();
     if (expect("the servers become one whole cluster")) replace_one();
     if (world_.rebalance && made_whole_) grow_and_shrink();
+    if (made_whole_) drain();
     return with_outcome(std::move(made_), cluster_);
   }
 
@@ -146,6 +147,49 @@ class Forming {
     expect("servers that come back are one more shard");
   }
 
+  // Any servers may be drained: as many as make up some shards, or else as many as are added to replace them.
+  void drain() {
+    const auto of_a_shard = static_cast<std::size_t>(1 + world_.replicas);
+    const auto dissolved = world_.rebalance ? rng_.below(static_cast<std::uint64_t>(world_.shards)) : 0;
+    const auto count =
+        dissolved != 0 ? dissolved * of_a_shard : 1 + rng_.below(std::min(machines_, of_a_shard + 1));
+    while (away_.size() < count) away_.insert(any());
+    world_.shards -= static_cast<std::int64_t>(dissolved);
+    steady_.clear();
+    for (NodeIndex node = 0; node < cluster_.size(); ++node) {
+      cluster_.node(node).config().shards = world_.shards;
+      cluster_.node(node).config().drain = away_.contains(node);
+      cluster_.node(node).reconfigure();
+      steady_.insert(node);
+      pass(milliseconds(static_cast<std::int64_t>(rng_.below(200))));
+    }
+    for (std::size_t i = 0; dissolved == 0 && i < count; ++i) cluster_.add_node();
+    if (rng_.below(2) == 0) restart_one_soon();
+    if (!expect("drained servers leave their slots and copies to the others")) return;
+    pass(seconds(10));
+    for (const auto node : away_) steady_.erase(node);
+    for (const auto node : away_) cluster_.crash(node);
+    pass(seconds(10));
+    expect("the cluster does not need drained servers");
+  }
+
+  void restart_one_soon() {
+    pass(milliseconds(static_cast<std::int64_t>(rng_.below(20'000))));
+    steady_.clear();
+    const auto node = any();
+    cluster_.crash(node);
+    pass(milliseconds(static_cast<std::int64_t>(rng_.below(5'000))));
+    cluster_.restart(node);
+  }
+
+  bool is_drained(NodeIndex index) {
+    const auto shares_its_shard = [&](const auto& member) {
+      return member.id != cluster_.node(index).id() && member.shard == cluster_.shard_of(index);
+    };
+    return std::ranges::count(cluster_.node(index).core().routing().served, true) == 0 &&
+           std::ranges::none_of(cluster_.node(index).membership().members, shares_its_shard);
+  }
+
   bool expect(const std::string& what) {
     const auto end = cluster_.now() + patience + world_.lease_ttl * 20;
     while (!whole() && cluster_.now() < end) pass(seconds(1));
@@ -166,8 +210,10 @@ class Forming {
     std::map<ShardId, std::int64_t> replicas;
     std::size_t served = 0;
     for (NodeIndex index = 0; index < cluster_.size(); ++index) {
-      if (away_.contains(index)) continue;
       auto& node = cluster_.node(index);
+      if (node.config().drain && node.alive() && !is_drained(index))
+        return lacks(node_name(index) + " still has data");
+      if (away_.contains(index)) continue;
       if (!node.alive()) return lacks(node_name(index) + " is down");
       const auto& owner = node.core().routing().owner;
       if (std::ranges::find(owner, core::RoutingTable::unowned) != owner.end())

@@ -23,6 +23,7 @@ COMMANDS = {
     "top": Command(".status.command", "top", "show the status and the latest events continuously"),
     "metrics": Command(".metrics.command", "metrics", "serve the metrics of the whole cluster to Prometheus"),
     "switch": Command(".switch.command", "switch", "guide the migration from a native cluster or from Sentinel, and back"),
+    "scale": Command(".scale.command", "scale", "change the number of shards, or drain servers before they are removed"),
     "backup": Command(".backup.command", "backup", "save all shards as they were at one moment"),
     "restore": Command(".backup.command", "restore", "load a backup into a cluster of any shape"),
 }
@@ -47,7 +48,7 @@ def run_as_program(name: str) -> int:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="Monitors and backs up a valkey-swim cluster, and guides the migration to one.",
+    parser = argparse.ArgumentParser(description="Monitors, scales and backs up a cluster, and guides the migration to one.",
                                      epilog="Each command describes its options and exit codes with --help.")
     commands = parser.add_subparsers(dest="command", required=True, title="commands")
     for name, command in COMMANDS.items():

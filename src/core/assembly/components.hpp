@@ -4,6 +4,7 @@
 
 #include "core/formation/formation.hpp"
 #include "core/migration/imports.hpp"
+#include "core/placement/draining.hpp"
 #include "core/placement/emptied_shard.hpp"
 #include "core/placement/replica_migration.hpp"
 #include "core/placement/witness_advice.hpp"
@@ -40,6 +41,7 @@ struct Components : Services {
   ArrivingKeys arriving_keys{*this, changes.confirmer};
 
   ReplicaMigration replica_migration{*this, policy, changes};
+  Draining draining{*this, changes};
   EmptiedShard emptied_shard{*this, changes, slot_jobs, taker, lingering};
   WitnessAdvice witness_advice{*this};
   Formation formation{*this, changes, slot_jobs, disputes, exports};

@@ -49,7 +49,7 @@ void Dealing::deal(std::vector<PlacedServer> servers) {
   VSWIM_ASSERT(has_enough_grants(), "only a server with a majority of the grants deals");
   const auto& grants = s_.campaign->grants;
   std::erase_if(servers, [&](const auto& one) {
-    return !grants.contains(one.id) || local_.says(one.id, &NodeInfo::arbiter);
+    return !grants.contains(one.id) || local_.says(one.id, &NodeInfo::arbiter) || local_.is_draining(one.id);
   });
   std::partition(servers.begin(), servers.end(), [&](const auto& one) { return one.id == local_.self(); });
   auto shards = choose_primaries(servers, policy_.initial_shards());

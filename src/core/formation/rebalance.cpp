@@ -2,6 +2,7 @@
 
 #include "core/data/destruction.hpp"
 #include "core/formation/places.hpp"
+#include "core/formation/surplus.hpp"
 #include "core/placement/picture.hpp"
 
 namespace vswim::core {
@@ -31,15 +32,14 @@ std::vector<ShardSlots> slots_of_shards(const LocalNode& local, const Picture& p
   return shards;
 }
 
-// If there are too many shards, this removes and returns those with the fewest slots.
-std::vector<ShardSlots> take_surplus(const LocalNode& local, std::vector<ShardSlots>& shards) {
-  const auto most = std::max(static_cast<std::size_t>(local.settings.shards),
-                             local.view.members().size() / (1 + replicas_per_shard(local)));
-  if (shards.size() <= most) return {};
-  std::ranges::sort(shards, std::greater<>(), [](const ShardSlots& one) { return one.slots.count(); });
-  std::vector<ShardSlots> surplus;
-  for (; shards.size() > most; shards.pop_back()) surplus.push_back(shards.back());
-  std::ranges::sort(shards, {}, &ShardSlots::shard);
+// Removes and returns the shards that are too many.
+std::vector<ShardSlots> take_surplus(const LocalNode& local, const Picture& picture,
+                                     std::vector<ShardSlots>& shards) {
+  const auto ids = surplus_shards(local, picture);
+  const auto tail =
+      std::ranges::stable_partition(shards, [&](const ShardSlots& one) { return !ids.contains(one.shard); });
+  std::vector<ShardSlots> surplus(tail.begin(), tail.end());
+  shards.erase(tail.begin(), tail.end());
   return surplus;
 }
 
@@ -73,7 +73,7 @@ void Rebalance::tick() {
   if (!changes_.policy.rebalances() || !local_.primary_here || !log_.slots().owns_any()) return;
   const auto picture = picture_of(local_);
   auto sharers = slots_of_shards(local_, picture);
-  const auto surplus = take_surplus(local_, sharers);
+  const auto surplus = take_surplus(local_, picture, sharers);
   for (const auto& shard : new_shards(local_, picture)) sharers.push_back({shard, {}});
   std::set<ShardId> shards;
   for (const auto& one : sharers) shards.insert(one.shard);

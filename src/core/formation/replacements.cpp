@@ -21,8 +21,29 @@ bool Replacements::is_replaced(const NodeId& node, Duration delay) const {
          replacement_of(local_, *view_.member(node));
 }
 
-void Replacements::forget_replaced() {
+// The text is empty if the failed node may come back.
+std::string Replacements::why_gone_for_good(const NodeId& node) const {
   constexpr std::ptrdiff_t most_failed_members = 16;
+  const auto& shard = view_.member(node)->shard;
+  const auto& members = view_.members_of(shard);
+  if (local_.is_draining(node) && local_.slots_of(shard).none() && members.size() == 1)
+    return now_ >= failed_since_.at(node) + usual_delay ? " was drained, and has ended" : "";
+  // If no member of its shard is left, that may have given its slots away, and its servers may come back as they were. If they
+  // were forgotten, they would begin anew, and a majority of them could form a second cluster.
+  const auto is_healthy = [&](const NodeId& one) {
+    return view_.member(one)->health == contract::Health::ok;
+  };
+  if (!policy_.may_begin_anew() && !local_.says(node, &NodeInfo::arbiter) &&
+      std::ranges::none_of(members, is_healthy))
+    return "";
+  // If servers are replaced faster than the usual delay, none lives long enough to forget another, and the shard would fill up.
+  const auto failed = std::ranges::count_if(members, [&](const NodeId& one) { return !view_.is_alive(one); });
+  return is_replaced(node, failed > most_failed_members ? Duration{} : usual_delay)
+             ? " has lost its disk, and another server is in its place"
+             : "";
+}
+
+void Replacements::forget_replaced() {
   auto before = std::exchange(failed_since_, {});
   for (const auto& [id, member] : view_.members()) {
     if (member.health == contract::Health::fail)
@@ -30,21 +51,10 @@ void Replacements::forget_replaced() {
   }
   if (!acts_for_cluster(local_) || operations_.is_moving_node()) return;
   for (auto& [id, since] : failed_since_) {
-    const auto& members = view_.members_of(view_.member(id)->shard);
-    // If no member of its shard is left, that may have given its slots away, and its servers may come back as they were. If they
-    // were forgotten, they would begin anew, and a majority of them could form a second cluster.
-    const auto is_healthy = [&](const NodeId& node) {
-      return view_.member(node)->health == contract::Health::ok;
-    };
-    if (!policy_.may_begin_anew() && !local_.says(id, &NodeInfo::arbiter) &&
-        std::ranges::none_of(members, is_healthy))
-      continue;
-    // If servers are replaced faster than the usual delay, none lives long enough to forget another, and the shard would fill up.
-    const auto failed =
-        std::ranges::count_if(members, [&](const NodeId& node) { return !view_.is_alive(node); });
-    if (!is_replaced(id, failed > most_failed_members ? Duration{} : usual_delay)) continue;
+    const std::string reason = why_gone_for_good(id);
+    if (reason.empty()) continue;
     since = now_;  // This delays the next attempt.
-    out_.notice(local_.name_of(id) + " has lost its disk, and another server is in its place: forgotten");
+    out_.notice(local_.name_of(id) + reason + ": forgotten");
     operations_.move_node(contract::RemoveFromCluster{{}, id, false, false},
                           [this, node = id](const auto& done) {
                             if (succeeded(done)) gossip_.delete_register(key_text(NodeInfoKey{node}));

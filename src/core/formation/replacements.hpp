@@ -1,4 +1,5 @@
 // A server that has lost its disk comes back as a new node. The old node is gone for good then, and is forgotten automatically.
+// So is a server that has ended after it was drained.
 #pragma once
 
 #include "core/policy/policy.hpp"
@@ -17,6 +18,7 @@ class Replacements : Component {
   void reset() { failed_since_.clear(); }
 
  private:
+  std::string why_gone_for_good(const NodeId& node) const;
   bool is_replaced(const NodeId& node, Duration delay) const;
 
   Policy& policy_;

@@ -1,5 +1,6 @@
 #include "core/formation/vacancies.hpp"
 
+#include "core/formation/surplus.hpp"
 #include "core/node/peers.hpp"
 #include "core/placement/picture.hpp"
 
@@ -9,7 +10,10 @@ std::optional<ShardId> Vacancies::planned_shard() {
   constexpr Duration turn_of_others =
       seconds(10);  // A server that seems to be free may have keys, or other settings.
   constexpr Duration restart_time = seconds(5);
-  const auto plan = plan_replicas(picture_of(local_), static_cast<std::size_t>(settings_.replicas), 1);
+  auto picture = picture_of(local_);
+  const auto surplus = surplus_shards(local_, picture);
+  std::erase_if(picture.shards, [&](const PlacedShard& shard) { return surplus.contains(shard.shard); });
+  const auto plan = plan_replicas(picture, static_cast<std::size_t>(settings_.replicas), 1);
   const auto own = plan.find(local_.self());
   s_.unplaced_since =
       own != plan.end() || plan.empty() ? Instant::never() : std::min(s_.unplaced_since, now_);
@@ -28,7 +32,7 @@ std::optional<ShardId> Vacancies::planned_shard() {
 
 void Vacancies::fill() {
   s_.request.reset();
-  if (!local_.every_slot_has_owner() || settings_.arbiter) return;
+  if (!local_.every_slot_has_owner() || settings_.arbiter || settings_.drain) return;
   const auto shard = policy_.shard_for_free_server([&] { return planned_shard(); });
   const auto primary = shard ? view_.primary_of(*shard) : std::nullopt;
   if (primary) out_.send(*primary, s_.request.emplace(MoveQuestion{*shard, rng_.next() >> 2}));

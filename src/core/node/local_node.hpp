@@ -115,6 +115,9 @@ struct LocalNode {
   bool says(const NodeId& node, bool NodeInfo::*flag) const {
     return view.info(node) != nullptr && view.info(node)->*flag;
   }
+  bool is_draining(const NodeId& node) const {
+    return node == self() ? settings.drain : says(node, &NodeInfo::draining);
+  }
   std::string name_of(const NodeId& id) const;   // "ip:port (id)", for the server log
   std::string name_of(const ShardId& of) const;  // "the shard of ip:port (id)"
 

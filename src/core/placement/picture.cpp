@@ -28,20 +28,22 @@ Picture picture_of(const LocalNode& local) {
   const auto owners = local.shards_with_slots();
   for (const auto& [shard, members] : local.view.shards()) {
     PlacedShard known{shard, {}, local.view.primary_of(shard)};
+    bool is_alive = false;
     for (const auto& node : members) {
       if (local.view.is_alive(node)) {
-        known.members.push_back(placed(local, *local.view.member(node)));
+        is_alive = true;
+        if (!local.is_draining(node)) known.members.push_back(placed(local, *local.view.member(node)));
         continue;
       }
       known.bereaved = true;
       if (known.primary == node) known.primary.reset();
     }
-    if (known.members.empty()) continue;
+    if (!is_alive) continue;
     if (owners.contains(shard)) {
       picture.shards.push_back(std::move(known));
     } else if (members.size() > 1) {
       picture.without.push_back(std::move(known));
-    } else if (!local.says(members.front(), &NodeInfo::arbiter)) {
+    } else if (!known.members.empty() && !local.says(members.front(), &NodeInfo::arbiter)) {
       picture.free.push_back(known.members.front());
     }
   }

@@ -108,7 +108,7 @@ bool ReplicaMigration::binds(const Consent& consent, const NodeId& requester) co
 bool ReplicaMigration::may_leave(const NodeId& node) const {
   const auto remaining = std::ranges::count_if(local_.reachable_peers(), [&](const NodeId& peer) {
     const auto* info = view_.info(peer);
-    return peer != node && info != nullptr && info->health == "online" &&
+    return peer != node && info != nullptr && !info->draining && info->health == "online" &&
            view_.offset(peer).value_or(OffsetRegister{}).may_stand;
   });
   return !binds(s_.leaving, node) && static_cast<std::size_t>(remaining) >= barrier(settings_);
@@ -116,7 +116,10 @@ bool ReplicaMigration::may_leave(const NodeId& node) const {
 
 bool ReplicaMigration::is_wanted(const NodeId& node) const {
   const bool another_comes = binds(s_.coming, node) && view_.is_alive(s_.coming.node);
-  const bool has_room = !another_comes && local_.reachable_peers().size() < wanted_replicas(settings_);
+  const auto staying = std::ranges::count_if(local_.shard_members(), [&](const NodeId& member) {
+    return view_.is_alive(member) && !local_.is_draining(member);
+  });
+  const bool has_room = !another_comes && static_cast<std::size_t>(staying) <= wanted_replicas(settings_);
   return log_.slots().owns_any() && policy_.accepts_replica(node, has_room);
 }
 

@@ -25,7 +25,7 @@ std::size_t cost(const PlacedServer& server, const PlacedShard& shard) {
 std::vector<const PlacedShard*> vacancies(const std::vector<PlacedShard>& shards, std::size_t replicas,
                                           std::size_t most) {
   std::vector<const PlacedShard*> vacant;
-  for (std::size_t level = 1; level <= replicas; ++level) {  // a shard without any comes first
+  for (std::size_t level = 0; level <= replicas; ++level) {  // a shard without any comes first
     for (const auto& shard : shards) {
       if (shard.members.size() <= level && vacant.size() < most) vacant.push_back(&shard);
     }
@@ -117,11 +117,12 @@ std::vector<Donor> donors_of(const Picture& picture) {
 
 }  // namespace
 
-// Nobody leaves a shard whose primary is lost.
+// Nobody leaves a shard whose primary is lost or draining.
 std::vector<PlacedServer> PlacedShard::good_replicas() const {
   std::vector<PlacedServer> good;
+  if (std::ranges::find(members, primary, &PlacedServer::id) == members.end()) return good;
   for (const auto& member : members) {
-    if (primary && member.id != primary && member.has_data) good.push_back(member);
+    if (member.id != primary && member.has_data) good.push_back(member);
   }
   return good;
 }

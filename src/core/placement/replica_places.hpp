@@ -14,8 +14,8 @@ namespace vswim::core {
 
 struct PlacedShard {
   ShardId shard;
-  std::vector<PlacedServer> members;  // that are not FAIL
-  std::optional<NodeId> primary{};    // if it is one of them
+  std::vector<PlacedServer> members;  // that are neither FAIL nor draining
+  std::optional<NodeId> primary{};    // if it is not FAIL
   bool bereaved = false;              // others are FAIL
   bool orphaned = false;              // is owed a replica
   std::vector<PlacedServer> good_replicas() const;

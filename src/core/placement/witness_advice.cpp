@@ -19,6 +19,9 @@ void WitnessAdvice::tick() {
     if (route.known && route.shard != local_.shard() && meta != nullptr && !meta->claims.empty())
       costs[route.primary].cost = 1;
   }
+  for (const auto& [node, member] : view_.members()) {
+    if (local_.is_draining(node)) costs[node].cost = 2;  // It is about to end.
+  }
   std::vector<contract::WitnessCost> list;
   list.reserve(costs.size());
   for (const auto& [node, said] : costs) list.push_back({node, said.cost, said.zone});

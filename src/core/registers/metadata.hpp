@@ -47,6 +47,7 @@ struct NodeInfo {
   bool compares_versions = false;  // It understands the DataVersion in messages.
   bool slotless = false;           // its clients know nothing of slots (policy/policy.hpp)
   bool arbiter = false;
+  bool draining = false;              // It has swim.drain.
   std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has its place
   bool brings_functions = false;      // into a set that forms
   DataVersion brought{};              // of a set's server: the version of the files that it has loaded, and

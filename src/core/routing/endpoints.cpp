@@ -27,6 +27,7 @@ NodeInfo own_info(const Settings& settings, bool loading) {
   info.takes_strings = settings.takes_strings;
   info.takes_wishes = settings.takes_wishes;
   info.arbiter = settings.arbiter;
+  info.draining = settings.drain;
   info.modules = settings.modules;
   info.modules_in_cluster = settings.modules_in_cluster;
   const bool announces = settings.sentinel_port != 0 && settings.announce_sentinel_port != 0;

@@ -17,10 +17,10 @@ namespace vswim::core::status {
 struct Node {
   NodeId id;
   std::string address;  // where clients reach it
-  std::string name, machine, zone;
+  std::string name, hostname, machine, zone;
   contract::Health health = contract::Health::ok;
   std::uint16_t bus_port = 0;
-  bool no_failover = false, arbiter = false;
+  bool no_failover = false, arbiter = false, draining = false;
   bool deaf = false;                                     // no datagrams come to it
   std::optional<Facts> facts;                            // absent: it did not answer
   std::vector<std::string> modules, modules_in_cluster;  // as in Settings

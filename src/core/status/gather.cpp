@@ -79,6 +79,8 @@ Node node_of(const Components& c, const contract::Member& member, const ToldHeal
   node.name = info == nullptr ? "" : info->human_name;
   node.no_failover = info != nullptr && info->no_failover;
   if (info != nullptr) {
+    node.hostname = info->hostname;
+    node.draining = info->draining;
     node.modules = info->modules;
     node.modules_in_cluster = info->modules_in_cluster;
   }
@@ -90,6 +92,15 @@ Node node_of(const Components& c, const contract::Member& member, const ToldHeal
     node.facts = said->second;
   }
   return node;
+}
+
+// They need not belong to one shard.
+bool has_lost_servers_of_a_shard(const Cluster& cluster, std::int64_t replicas) {
+  std::int64_t failed = 0;
+  for (const auto& shard : cluster.shards) {
+    if (shard.slots.any()) failed += std::ranges::count_if(shard.nodes, &Node::failed);
+  }
+  return failed > replicas;
 }
 
 std::vector<NodeId> ids_of(std::string_view text) {
@@ -243,6 +254,10 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   }
   std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
+  if (c.policy.rebalances() && has_lost_servers_of_a_shard(cluster, c.local.settings.replicas))
+    cluster.warnings.emplace_back(
+        "if the servers that are down were removed to scale the cluster down, start them again, and run "
+        "valkey-swim scale before you remove them");
   if (asked) discount_dead_voters(cluster);
   return cluster;
 }

@@ -33,7 +33,7 @@ std::string why_no_successor(const Node& primary, const Node& self) {
 }
 
 std::string why_unplaced(const Cluster& cluster, const Node& self, std::size_t wanted_replicas) {
-  if (self.arbiter || self.facts->keys > 0) return "";
+  if (self.arbiter || self.draining || self.facts->keys > 0) return "";
   for (const Shard& shard : cluster.shards) {
     if (!is_served(shard)) continue;
     if (static_cast<std::size_t>(std::ranges::count_if(shard.nodes, is_present)) - 1 < wanted_replicas)

@@ -47,6 +47,7 @@ std::string node_json(const Shard& shard, const Node& node) {
       .text("name", node.name)
       .text("zone", node.zone);
   json.text("role", primary ? "primary" : "replica").text("health", word(healths, node.health));
+  json.text("hostname", node.hostname).flag("arbiter", node.arbiter).flag("draining", node.draining);
   json.flag("answers", node.facts.has_value());
   if (!node.facts) return json.done();
   const auto& facts = *node.facts;

@@ -69,6 +69,7 @@ void add_nodes(std::string& text, const Shard& shard, std::size_t width) {
     text += state_of(shard, node);
     std::string more = node.name;
     if (!node.zone.empty()) more += (more.empty() ? "" : ", ") + node.zone;
+    if (node.draining) more += more.empty() ? "draining" : ", draining";
     text += more.empty() ? "\n" : "  (" + more + ")\n";
   }
 }

@@ -25,7 +25,7 @@ struct OwnSettings {
   bool sync_shortage_refuses = false;
   bool serve_without_majority = false;
   bool server_transactions = false;
-  bool rebalance = false;
+  bool rebalance = false, drain = false;
   bool keeper = false;
   bool adaptive_lease = false;
   bool slots = false, arbiter = false;
@@ -71,13 +71,15 @@ inline constexpr Setting own_settings[] = {
      "set)"},
     {"follow", TextSetting{&OwnSettings::follow, are_followed}, Changed::by_restart,
      "`host:port,host:port` of another cluster, whose place this one [is to take](switching.md#in-place)"},
-    {"shards", NumberSetting{&OwnSettings::shards, 0, 0, 1'000}, Changed::by_restart,
+    {"shards", NumberSetting{&OwnSettings::shards, 0, 0, 1'000}, Changed::by_config_set,
      "new servers form a cluster of so many shards [by themselves](#a-cluster-that-forms-itself); 0: they "
      "wait for commands"},
     {"replicas", NumberSetting{&OwnSettings::replicas, 1, 0, 10}, Changed::by_restart,
      "for each shard of such a cluster"},
     {"rebalance", YesNoSetting{&OwnSettings::rebalance, false}, Changed::by_restart,
      "such a cluster gets more or fewer shards as servers come and go"},
+    {"drain", YesNoSetting{&OwnSettings::drain, false}, Changed::by_config_set,
+     "this server [gives up its data](scaling.md), so that it can be removed"},
     {"slots", YesNoSetting{&OwnSettings::slots, true}, Changed::by_restart,
      "no: the servers keep [one data set](one-data-set.md), and clients know of no cluster"},
     {"arbiter", YesNoSetting{&OwnSettings::arbiter, false}, Changed::by_restart,

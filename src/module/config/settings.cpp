@@ -156,6 +156,7 @@ core::Settings Settings::for_core() const {
   settings.core_stall_limit = milliseconds(own.core_stall_limit_ms);
   settings.shards = own.shards;
   settings.replicas = own.replicas;
+  settings.drain = own.drain;
   settings.rebalance = own.rebalance;
   std::string error;  // checked when the setting was made
   parse_followed(own.follow, settings.follow, error);

@@ -11,8 +11,8 @@ import re
 from typing import Any, Iterable
 
 from ..errors import Failure
+from ..progress import Progress
 from ..topology import slots_in
-from .progress import Progress
 
 FORMAT = 1
 MANIFEST, CHECKSUMS = "manifest.json", "SHA256SUMS"

@@ -9,12 +9,12 @@ import shutil
 import signal
 import sys
 
+from ..directory import Directory
 from ..errors import Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
+from ..progress import Progress, size_text
 from .archive import open_verified
-from .directory import Directory
 from .preflight import check_target, inspect
-from .progress import Progress, size_text
 from .restoring import Restore
 from .saving import Backup
 from .scratch import Program, loaded

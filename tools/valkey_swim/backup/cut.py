@@ -12,9 +12,9 @@ import time
 from typing import NamedTuple
 
 from ..connection import Connection, parse_fields
+from ..directory import TIMEOUT_S, Directory, naming
 from ..errors import Failure
 from ..topology import parse_nodes, slots_in
-from .directory import TIMEOUT_S, Directory, naming
 
 PAUSE_LIMIT_MS = 500
 

@@ -5,8 +5,8 @@ import dataclasses
 import pathlib
 
 from ..errors import Failure
+from ..progress import Progress, size_text
 from .archive import Manifest, SavedShard, ranges_of
-from .progress import Progress, size_text
 from .scratch import Library, Program, loaded
 from .target import Primary, Target
 

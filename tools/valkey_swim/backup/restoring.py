@@ -3,8 +3,8 @@ from __future__ import annotations
 
 import collections
 
+from ..progress import Progress
 from .archive import SavedShard
-from .progress import Progress
 from .scratch import Scratch
 from .target import Primary, Target, slot_of
 

@@ -8,11 +8,11 @@ import pathlib
 import re
 import time
 
+from ..directory import Directory, primaries_with_slots
 from ..errors import ErrorReply, Failure
+from ..progress import Progress, size_text
 from .archive import CHECKSUMS, MANIFEST, Manifest, SavedShard, seal
 from .cut import Cut, MissingTargets, take_cut
-from .directory import Directory, primaries_with_slots
-from .progress import Progress, size_text
 from .stream import Stream
 
 RETRY_S = 0.2

@@ -15,8 +15,8 @@ from typing import Any, Iterator, NamedTuple
 
 from ..connection import Access, Connection, parse_fields
 from ..errors import ErrorReply, Failure, NoReply
+from ..progress import Progress
 from .archive import SavedShard
-from .progress import Progress
 
 REPLY_TIMEOUT_S = 600  # It may have to encode a very large value.
 # The server appends to the last file that this list names, so that file is its own.

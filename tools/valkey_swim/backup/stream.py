@@ -9,8 +9,8 @@ import threading
 import time
 
 from ..connection import Access, Connection
+from ..directory import TIMEOUT_S, naming
 from ..errors import ErrorReply, Failure, NoReply
-from .directory import TIMEOUT_S, naming
 
 SILENCE_LIMIT_S = 60
 POLL_S = 0.1

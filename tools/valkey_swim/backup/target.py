@@ -9,9 +9,9 @@ import time
 from typing import NamedTuple
 
 from ..connection import Connection, pairs
+from ..directory import TIMEOUT_S, Directory, naming, primaries_with_slots
 from ..errors import ErrorReply, Failure, NoReply
 from ..topology import slots_in
-from .directory import TIMEOUT_S, Directory, naming, primaries_with_slots
 
 REPLY_TIMEOUT_S = 120
 FLUSHES = [["FLUSHALL", "ASYNC"], ["FUNCTION", "FLUSH"]]  # A long synchronous flush would cause a failover.

@@ -4,9 +4,9 @@ from __future__ import annotations
 import contextlib
 from typing import Iterator
 
-from ..connection import Access, Connection
-from ..errors import Failure
-from ..topology import Shard, cluster_command, module_fields, parse_shard
+from .connection import Access, Connection
+from .errors import Failure
+from .topology import Shard, cluster_command, module_fields, parse_shard
 
 TIMEOUT_S = 5
 

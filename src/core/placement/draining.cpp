@@ -1,0 +1,48 @@
+#include "core/placement/draining.hpp"
+
+#include "core/node/peers.hpp"
+
+namespace vswim::core {
+
+std::vector<NodeId> Draining::remaining_copies() const {
+  auto peers = local_.reachable_peers();
+  std::erase_if(peers, [&](const NodeId& peer) {
+    const auto* info = view_.info(peer);
+    if (info == nullptr || info->draining || info->health != "online" || info->lacks_link) return true;
+    const bool is_primary = peer == log_.primaryship()->node;
+    return !is_primary && !info->no_failover && !view_.offset(peer).value_or(OffsetRegister{}).may_stand;
+  });
+  return peers;
+}
+
+// The primary lists its new replicas a moment after they have caught up.
+bool Draining::is_needed_for_confirmed_writes(const std::vector<NodeId>& remaining) const {
+  const auto& list = log_.in_sync();
+  return list && std::ranges::any_of(remaining, [&](const NodeId& node) {
+           return !list->value.nodes.contains(node) && !local_.says(node, &NodeInfo::no_failover);
+         });
+}
+
+// Slots that are on their way would have to be copied again after a handover.
+void Draining::hand_over(const std::vector<NodeId>& remaining) {
+  constexpr Duration retry_delay = seconds(15);  // An attempt that fails may hold writes for 5 s.
+  if (now_ < next_handover_ || !log_.exports().empty() || local_.has_open_import()) return;
+  const auto successor = best_successor(local_, remaining, false);
+  if (!successor) return;
+  next_handover_ = now_ + retry_delay;
+  out_.notice("draining: asking " + local_.name_of(*successor) + " to take over");
+  out_.send(*successor, FailoverWish{local_.shard()});
+}
+
+void Draining::tick() {
+  if (!settings_.drain || !changes_.may_move() || table_.awaits_cutover) return;
+  const auto remaining = remaining_copies();
+  const auto needed = 1 + std::max(settings_.replicas, static_cast<std::int64_t>(settings_.replicas_needed));
+  if (std::ssize(remaining) < needed || is_needed_for_confirmed_writes(remaining)) return;
+  if (local_.primary_here) return hand_over(remaining);
+  if (std::ranges::count(remaining, log_.primaryship()->node) == 0) return;
+  out_.notice("draining: the shard has enough other copies, so this server leaves it");
+  changes_.relocation.leave();
+}
+
+}  // namespace vswim::core

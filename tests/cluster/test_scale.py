@@ -1,0 +1,153 @@
+#!/usr/bin/python3
+"""valkey-swim scale adds and removes shards and servers without losing a write or a slot."""
+import subprocess
+
+import pytest
+
+from backups import NO_DELAY, TOOL
+from clusters import survives_a_loss
+from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
+from sets import DataSet
+
+pytestmark = pytest.mark.module_only("a native cluster does not place its servers")
+
+
+def command_line(server, *options):
+    return list(map(str, [TOOL, "scale", f"{server.host}:{server.port}", *options]))
+
+
+def scale(server, *options, code=0):
+    done = subprocess.run(command_line(server, *options), capture_output=True, text=True, timeout=600)
+    equal(done.returncode, code, f"the exit code of scale, which said {done.stderr}")
+    return done.stdout + done.stderr
+
+
+def address(server):
+    return f"{server.host}:{server.port}"
+
+
+def pods(count, started, shards, **settings):
+    """The servers are named as in a StatefulSet."""
+    config = NO_DELAY | {"swim.shards": shards, "swim.rebalance": "yes"}
+    cluster = Cluster(count, config=config | {f"swim.{name.replace('_', '-')}": value for name, value in settings.items()})
+    for number, server in enumerate(cluster):
+        server.config |= {"swim.seeds": address(cluster[0]), "cluster-announce-hostname": f"valkey-{number + 6}"}
+    for server in cluster[:started]:
+        server.start()
+    wait_until(lambda: cluster[0].cluster_info()["cluster_state"] == "ok", "the cluster has formed", 90)
+    scale(cluster[0], "--shards", shards)
+    return cluster
+
+
+def check_served(servers, keys, shards):
+    for server in servers:
+        info = server.cluster_info()
+        equal((info["cluster_state"], info["cluster_size"]), ("ok", str(shards)), f"the cluster as {server} sees it")
+    equal(missing_keys([server.address for server in servers], keys), [], "lost keys")
+
+
+@pytest.mark.parametrize("confirming_replicas", [0, 1])
+def test_two_shards_come_go_and_come_back(confirming_replicas):
+    cluster = pods(8, 4, shards=2, min_sync_replicas=confirming_replicas)
+    staying, extra = cluster[:4], cluster[4:]
+    keys = load_keys([server.address for server in staying], 300)
+    for server in extra:
+        server.start()
+    scale(cluster[0], "--shards", 4)
+    check_served(cluster, keys, 4)
+    check("drained: valkey-10, valkey-11, valkey-12, valkey-13" in scale(cluster[-1], "--shards", 2), "the last ones are drained")
+    equal([server.call("DBSIZE") for server in extra], [0] * 4, "keys on the drained servers")
+    cluster.kill(extra)
+    check_served(staying, keys, 2)
+    if confirming_replicas:
+        wait_until(lambda: len(cluster[0].nodes()) == 4, "the drained servers are forgotten", 120)
+    for server in extra:
+        server.start()
+    scale(cluster[0], "--shards", 4)
+    check_served(cluster, keys, 4)
+
+
+def test_the_servers_that_stay_may_be_spread_over_all_shards():
+    cluster = pods(6, 6, shards=3)
+    keys = load_keys(cluster.addresses, 300)
+    leaving = [primary for primary, _, _ in cluster.shards()] + [cluster.shards()[0][1][0]]
+    scale(cluster[0], "--shards", 1, "--drain", *map(address, leaving))
+    cluster.kill(leaving)
+    check_served(cluster.running(), keys, 1)
+
+
+@pytest.mark.parametrize("replicas", [0, 1])
+def test_all_servers_of_a_shard_are_replaced(replicas):
+    size = 1 + replicas
+    cluster = pods(3 * size, 2 * size, shards=2, rebalance="no", replicas=replicas)
+    keys = load_keys([cluster[0].address], 300)
+    old = [server for server in cluster.running() if server.call("CLUSTER", "MYSHARDID") == cluster[0].call("CLUSTER", "MYSHARDID")]
+    check("start more servers first" in scale(cluster[0], "--drain", *map(address, old), code=1), "a refusal without spares")
+    for server in cluster[2 * size:]:
+        server.start()
+    wait_until(lambda: all(len(server.nodes()) == len(cluster) for server in cluster), "the spares have joined", 60)
+    scale(cluster[0], "--drain", *(server.id() for server in old))
+    cluster.kill(old)
+    check_served(cluster.running(), keys, 2)
+
+
+def test_a_set_loses_its_primary_and_most_of_its_servers():
+    data = DataSet(5, 0, config=NO_DELAY).start()
+    equal(data.primary().connect(timeout_s=30).pipeline([["SET", "key", "value"], ["WAIT", 4, 0]]), ["OK", 4], "a confirmed write")
+    check("has no shards" in scale(data.primary(), "--shards", 1, code=1), "the reason")
+    leaving = [data.primary(), *data.replicas()[:2]]
+    scale(leaving[0], "--drain", *map(address, leaving))
+    for server in leaving:
+        server.kill_keeper()
+        server.kill()
+    wait_until(lambda: data.primary().call("APPEND", "key", "!") == 6, "the set serves its data")
+
+
+def test_a_server_that_restarts_meanwhile_is_drained_all_the_same():
+    cluster = pods(4, 4, shards=2)
+    keys = load_keys(cluster.addresses, 300)
+    with subprocess.Popen(command_line(cluster[0], "--shards", 1), stderr=subprocess.DEVNULL) as tool:
+        try:
+            wait_until(lambda: cluster[3].call("CONFIG", "GET", "swim.drain")[1] == "yes", "the tool has begun", 60)
+            cluster[3].terminate()
+            cluster[3].wait_exit(90)
+            cluster[3].start()
+            equal(tool.wait(600), 0, "the exit code")
+        finally:
+            tool.kill()
+    cluster.kill(cluster[2:])
+    check_served(cluster[:2], keys, 1)
+
+
+def test_requests_that_cannot_be_met_change_nothing():
+    cluster = pods(4, 4, shards=2)
+    check("names no server" in scale(cluster[0], "--drain", "valkey-77", code=1), "an unknown name")
+    check("ask for fewer shards" in scale(cluster[0], "--drain", "valkey-7", code=1), "too few servers")
+    check("Waiting for 2 more servers" in scale(cluster[0], "--shards", 3, "--patience", 0, code=2), "servers that never come")
+    for number in range(200):
+        for primary, _, _ in cluster.shards():
+            primary.ask("SETRANGE", number, 100_000, "x")
+    for server in cluster:
+        server.call("CONFIG", "SET", "maxmemory", "20mb")
+    check("it needs more maxmemory" in scale(cluster[0], "--shards", 1, code=1), "no room")
+    equal({server.call("CONFIG", "GET", "swim.drain")[1] for server in cluster}, {"no"}, "swim.drain")
+
+
+def test_servers_that_were_removed_without_draining_restore_everything_when_they_return():
+    cluster = pods(6, 6, shards=3)
+    wait_until(lambda: all(map(survives_a_loss, cluster)), "all shards have their voters", 60)
+    keys = load_keys(cluster.addresses, 300)
+    cluster.wait_replicated()
+    cluster.save()
+    (survivor, (replica,), _), *_ = cluster.shards()
+    removed = [server for server in cluster if server not in (survivor, replica)]
+    cluster.kill(removed)
+    wait_until(lambda: "run valkey-swim scale" in " ".join(survivor.call("SWIM.STATUS")), "the status names the remedy", 60)
+    for server in removed:
+        server.start()
+    cluster.wait_ok()
+    check_served(cluster, keys, 3)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,107 @@
+"""Decides which servers are drained, and what is left to do. It does no I/O."""
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from ..errors import Failure
+from ..progress import size_text
+from ..topology import SLOTS
+from .survey import Server, Survey
+
+TOLERATED_IMBALANCE = 0.02  # The module moves no slots for less.
+
+
+class Refusal(Failure):
+    """Waiting would not help."""
+
+
+class Plan(NamedTuple):
+    shards: int
+    drained: list[Server]
+    staying: list[Server]  # Arbiters are left out.
+
+
+def natural_order(server: Server) -> list[tuple[str, int]]:
+    """It puts valkey-9 before valkey-10, as a StatefulSet does."""
+    return [(text, int(number or -1)) for text, number in re.findall(r"(\D*)([0-9]*)", f"{server.hostname} {server.address}")]
+
+
+def find_server(survey: Survey, name: str) -> Server:
+    def is_named(server: Server) -> bool:
+        hosts = {server.hostname.lower(), server.hostname.lower().partition(".")[0]} - {""}
+        port = server.address.rpartition(":")[2]
+        names = {server.address.lower(), *hosts, *(f"{host}:{port}" for host in hosts), server.id, server.id[:8]}
+        return re.sub(r"[][]", "", name.lower()) in names
+
+    found = list(filter(is_named, survey.servers))
+    found = [server for server in found if server.answers] or found  # A lost server may have had the same name.
+    if len(found) != 1:
+        known = ", ".join(f"{server.name} ({server.id[:8]})" for server in found or survey.servers)
+        raise Refusal(f"{name!r} names {'several servers' if found else 'no server; the cluster has'}: {known}")
+    return found[0]
+
+
+def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
+    if survey.is_set:
+        raise Refusal("this is one data set, which has no shards; name the servers to remove with --drain")
+    others = sorted((server for server in survey.servers if server not in named and not server.is_arbiter), key=natural_order)
+    wanted = shards * survey.servers_per_shard
+    return Plan(shards, named + others[wanted:], others[:wanted])
+
+
+def plan_for_servers(survey: Survey, named: list[Server]) -> Plan:
+    drained = [server for server in survey.servers if server in named or server.is_draining]
+    staying = [server for server in survey.servers if server not in drained and not server.is_arbiter]
+    if not survey.rebalances:
+        return Plan(len(survey.shards), drained, staying)
+    return Plan(max(int(survey.settings["swim.shards"]), len(staying) // survey.servers_per_shard), drained, staying)
+
+
+def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
+    if not survey.is_set and survey.settings["swim.shards"] == "0":
+        raise Refusal("this cluster does not place its servers by itself (swim.shards is 0); use valkey-cli --cluster")
+    named = list(dict.fromkeys(find_server(survey, name) for name in names))
+    plan = plan_for_shards(survey, shards, named) if shards else plan_for_servers(survey, named)
+    if plan.shards != len(survey.shards):
+        if not survey.rebalances:
+            raise Refusal("the number of shards changes only with swim.rebalance yes on all servers")
+        for warning in survey.warnings:
+            if warning.startswith("swim.rebalance moves no slots"):
+                raise Refusal(warning)
+    if plan.drained and len(plan.staying) < (needed := plan.shards * survey.copies_needed):
+        fewer = ", or ask for fewer shards with --shards" if survey.rebalances and plan.shards > 1 else ""
+        raise Refusal(f"{needed} servers are needed, and only {len(plan.staying)} would stay; start more servers first{fewer}")
+    return plan
+
+
+def slot_work(survey: Survey, plan: Plan) -> str:
+    moves = [move for shard in survey.shards for move in shard.moves]
+    counts = sorted((shard.slots for shard in survey.shards), reverse=True)
+    state = f"the shards have {', '.join(map(str, counts))} slots"
+    if moves:
+        return f"Moving slots: {size_text(sum(move['bytes_left'] for move in moves))} left to copy; {state}"
+    share = SLOTS / plan.shards
+    is_even = all(abs(count - share) <= share * TOLERATED_IMBALANCE + 2 for count in counts)
+    is_done = len(counts) == plan.shards and sum(counts) == SLOTS and (is_even or not survey.rebalances)
+    return "" if is_done else f"Waiting for slots to move: {state}"
+
+
+def work_left(survey: Survey, plan: Plan) -> str:
+    """Describes the next thing that has to happen. The text is empty when the drained servers may end."""
+    if (missing := plan.shards * survey.servers_per_shard - len(plan.staying)) > 0:
+        return f"Waiting for {missing} more {'server' if missing == 1 else 'servers'} to join"
+    if text := slot_work(survey, plan):
+        return text
+    drained = {server.id for server in plan.drained}
+    for shard in survey.shards:
+        if syncing := [server.name for server in shard.servers if not server.has_copy]:
+            return f"Waiting for {', '.join(syncing)} to get the data"
+    for shard in survey.shards:
+        if sum(server.id not in drained for server in shard.servers) < survey.servers_per_shard:
+            return f"Waiting for another replica of {shard.servers[0].name}"
+        if leaving := [server.name for server in shard.servers if server.id in drained]:
+            return f"Waiting for {', '.join(leaving)} to leave the shard"
+        if 2 * sum(voter not in drained for voter in shard.voters) <= len(shard.voters):
+            return f"Waiting for other servers to vote in the shard of {shard.servers[0].name}"
+    return ""

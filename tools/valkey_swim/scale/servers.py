@@ -1,0 +1,65 @@
+"""Checks that the servers can carry out a plan, and gives them the settings that make them do so."""
+from __future__ import annotations
+
+import contextlib
+from typing import Iterator
+
+from ..connection import Access, Connection
+from ..directory import TIMEOUT_S, naming
+from ..progress import size_text
+from .plan import Plan, Refusal
+from .survey import Server, Survey, read_settings
+
+USABLE_SHARE = 0.9  # The module moves no slots to a server that would be fuller than this.
+
+
+@contextlib.contextmanager
+def connected(server: Server, access: Access) -> Iterator[Connection]:
+    with naming(server.name), Connection(server.address, access, TIMEOUT_S) as connection:
+        yield connection
+
+
+def check_settings(survey: Survey, access: Access) -> None:
+    for server in survey.servers:
+        with connected(server, access) as connection:
+            settings = read_settings(connection)
+            if "swim.drain" not in settings:
+                raise Refusal("its release of the module cannot drain servers; upgrade all servers first")
+            for name in () if server.is_arbiter or survey.is_set else ("swim.replicas", "swim.rebalance"):
+                if settings[name] != survey.settings[name]:
+                    raise Refusal(f"it has {name} {settings[name]}, but another server has {survey.settings[name]}")
+
+
+def memory_of(server: Server, access: Access) -> dict[str, int]:
+    with connected(server, access) as connection:
+        return {name: int(value) for name, value in connection.fields("INFO", "memory").items() if value.isdigit()}
+
+
+def check_room(survey: Survey, plan: Plan, access: Access) -> None:
+    """It assumes that the data is spread evenly over the slots. The module checks each move again."""
+    if not plan.drained:
+        return
+    overhead = "used_memory_startup", "mem_total_replication_buffers", "mem_clients_normal", "mem_aof_buffer"
+    memories = [memory_of(shard.primary, access) for shard in survey.shards if shard.primary]
+    share = sum(memory["used_memory"] - sum(memory[name] for name in overhead) for memory in memories) / plan.shards
+    placed = {server.id for shard in survey.shards for server in shard.servers}
+    takes_slots = plan.shards < len(survey.shards)
+    for server in plan.staying:
+        memory = memory_of(server, access)
+        limit, needed = memory["maxmemory"] or memory["total_system_memory"], share + memory["used_memory_startup"]
+        room = limit * USABLE_SHARE if takes_slots else limit
+        if (takes_slots or server.id not in placed) and needed > room:
+            what = "maxmemory" if memory["maxmemory"] else "memory"
+            raise Refusal(f"{server.name} would need {size_text(needed)}, and has room for {size_text(room)}; it needs more {what}")
+
+
+def apply(survey: Survey, plan: Plan, access: Access) -> None:
+    """A server that restarts forgets these settings, so this has to be repeated."""
+    for server in survey.servers:
+        with connected(server, access) as connection:
+            settings = read_settings(connection)
+            wanted = {"swim.drain": "yes" if server in plan.drained else "no"}
+            if not survey.is_set and int(settings["swim.shards"]) > plan.shards:
+                wanted["swim.shards"] = str(plan.shards)
+            if changes := [word for name, value in wanted.items() if settings.get(name) != value for word in (name, value)]:
+                connection.ask("CONFIG", "SET", *changes)

@@ -1,0 +1,81 @@
+"""Reads the shape of a cluster: its shards, their servers, and the settings that decide where the data goes."""
+from __future__ import annotations
+
+import json
+from typing import Any, NamedTuple
+
+from ..connection import Connection, pairs
+from ..directory import TIMEOUT_S, Directory, naming, primaries_with_slots
+
+
+class Server(NamedTuple):
+    id: str
+    address: str
+    hostname: str
+    answers: bool
+    is_arbiter: bool
+    is_draining: bool
+    has_copy: bool  # It is a primary that serves, or a replica that is in sync.
+
+    @property
+    def name(self) -> str:
+        return self.hostname or self.address
+
+
+class Shard(NamedTuple):
+    slots: int
+    primary: Server | None
+    servers: list[Server]
+    voters: list[str]  # These are node ids.
+    moves: list[dict[str, Any]]  # They have the fields of SWIM.STATUS JSON.
+
+
+class Survey(NamedTuple):
+    shards: list[Shard]  # Only those with slots are listed.
+    servers: list[Server]  # Drained servers that have ended are left out.
+    settings: dict[str, str]  # They are those of one primary.
+    warnings: list[str]
+
+    @property
+    def is_set(self) -> bool:
+        return self.settings["swim.slots"] == "no"
+
+    @property
+    def rebalances(self) -> bool:
+        return not self.is_set and self.settings["swim.rebalance"] == "yes" and self.settings["swim.shards"] != "0"
+
+    @property
+    def servers_per_shard(self) -> int:
+        return 1 + int(self.settings["swim.replicas"])
+
+    @property
+    def copies_needed(self) -> int:
+        """A draining server stays in its shard until this many others have the data."""
+        names = ["min-replicas-to-write", "swim.min-sync-replicas"]
+        return max(self.servers_per_shard, *(1 + int(self.settings[name]) for name in names))
+
+
+def read_settings(connection: Connection) -> dict[str, str]:
+    return pairs(connection.ask("CONFIG", "GET", "swim.*", "min-replicas-to-write"))
+
+
+def parse_shard(shard: dict[str, Any], addresses: dict[str, str]) -> Shard:
+    servers = [
+        Server(node["id"], addresses.get(node["id"], node["address"]), node.get("hostname", ""), node["answers"],
+               node.get("arbiter", False), node.get("draining", False), node.get("serves") or node.get("in_sync", False))
+        for node in shard["nodes"]
+    ]
+    voters = [voter["id"] for voter in shard["voters"] if voter["role"] != "learner"]
+    return Shard(shard["slot_count"], servers[0] if shard["primary"] else None, servers, voters, shard["moves"])
+
+
+def take_survey(directory: Directory) -> Survey:
+    listed = directory.shards()
+    address = next(iter(primaries_with_slots(listed)))
+    with naming(address), Connection(address, directory.access, TIMEOUT_S) as connection:
+        status = json.loads(connection.ask("SWIM.STATUS", "JSON"))
+        settings = read_settings(connection)
+    addresses = {node: member for shard in listed for node, member in shard.members.items()}
+    shards = [parse_shard(shard, addresses) for shard in status["shards"]]
+    servers = [server for shard in shards for server in shard.servers if shard.slots or server.answers or not server.is_draining]
+    return Survey([shard for shard in shards if shard.slots], servers, settings, status["warnings"])
