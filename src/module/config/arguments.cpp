@@ -196,6 +196,13 @@ bool is_sentinel_name(std::string_view text, std::string& error) {
   return false;
 }
 
+bool is_sidecar_socket(std::string_view text, std::string& error) {
+  constexpr std::size_t path_bytes_max = 107;  // unix(7)
+  if (text.empty() || (text.front() == '/' && text.size() <= path_bytes_max)) return true;
+  error = "swim.sidecar is the absolute path of a socket, and has at most 107 bytes";
+  return false;
+}
+
 std::vector<std::string> parse_bind(std::string_view text) {
   std::vector<std::string> required, optional;
   for (std::string_view word : split_words(text)) {

@@ -18,6 +18,7 @@ struct OwnSettings {
   OwnSettings();  // the defaults of the table below
 
   std::string seeds, follow, bind, secret_file, cluster_name, migratable_modules;
+  std::string sidecar;
   Secrets secrets;  // of swim.secret, or of the secret file
   std::int64_t lease_ttl_ms = 0, tolerated_losses = 0, core_stall_limit_ms = 0;
   std::int64_t migration_bytes_per_second = 0, shards = 0, replicas = 0;
@@ -38,6 +39,7 @@ struct OwnSettings {
 bool are_seeds(std::string_view text, std::string& error);
 bool is_sentinel_name(std::string_view text, std::string& error);
 bool are_followed(std::string_view text, std::string& error);
+bool is_sidecar_socket(std::string_view text, std::string& error);
 
 struct TextSetting {
   std::string OwnSettings::*value;
@@ -137,6 +139,9 @@ inline constexpr Setting own_settings[] = {
     {"keeper", YesNoSetting{&OwnSettings::keeper, true}, Changed::by_restart,
      "a helper process tells the others [at once](recovering.md#a-server-dies) when the server has died, and "
      "votes in its place"},
+    {"sidecar", TextSetting{&OwnSettings::sidecar, is_sidecar_socket}, Changed::by_restart,
+     "the socket of a keeper that runs [outside the server's container or "
+     "unit](recovering.md#a-container-dies)"},
 };
 
 // Pairs of name and value. False and a sentence that says what is wrong and what is allowed.

@@ -52,6 +52,8 @@ std::vector<std::string> configuration_warnings(const OwnSettings& own, std::str
     warnings.emplace_back(
         "swim.sentinel-password contains \" #\", so a comment on its line may have become part of the "
         "password");
+  if (!own.sidecar.empty() && !own.keeper)
+    warnings.emplace_back("swim.sidecar has no effect, because swim.keeper is no");
   if (own.shows_sentinel_password)
     warnings.emplace_back(
         "sentinel-password is given after loadmodule, and this server shows that to every user in HELLO; use "
