@@ -68,7 +68,7 @@ vswim_layer(wire LINKS base swim gossip shard_log contract EXTERNAL vswim_schema
 vswim_layer(provider LINKS wire swim gossip shard_log contract)
 vswim_layer(core LINKS base contract)
 vswim_layer(sentinel LINKS core seal)
-vswim_layer(runtime LINKS provider core sentinel seal EXTERNAL vswim_asio)
+vswim_layer(runtime ENTRY main_keeper.cpp LINKS provider core sentinel seal EXTERNAL vswim_asio)
 vswim_layer(module LINKS runtime core EXTERNAL vswim_spdlog)
 vswim_layer(sim ENTRY main_simulate.cpp LINKS provider core seal)
 

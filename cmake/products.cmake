@@ -33,6 +33,14 @@ vswim_shared(valkey_swim module.map module runtime)
 target_link_options(valkey_swim PRIVATE -Wl,-z,nodelete) # the server closes it before its process ends (src/module/entry.cpp)
 vswim_shared(valkey_swim_provider provider.map runtime)
 
+# The keeper as a program of its own. Like the module, it needs only libc where it runs.
+vswim_program(valkey-swim-keeper ${PROJECT_SOURCE_DIR}/src/runtime/main_keeper.cpp LINKS vswim_runtime)
+set_source_files_properties(${PROJECT_SOURCE_DIR}/src/runtime/sidecar_offer.cpp PROPERTIES
+                            COMPILE_DEFINITIONS VSWIM_VERSION="${PROJECT_VERSION}" SKIP_UNITY_BUILD_INCLUSION ON)
+if(NOT VSWIM_SANITIZE)
+  target_link_options(valkey-swim-keeper PRIVATE -Wl,--gc-sections -static-libstdc++ -static-libgcc)
+endif()
+
 vswim_program(simulate ${PROJECT_SOURCE_DIR}/src/sim/main_simulate.cpp LINKS vswim_sim)
 if(NOT VSWIM_TESTS)
   set_target_properties(simulate PROPERTIES EXCLUDE_FROM_ALL ON)

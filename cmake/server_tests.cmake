@@ -61,5 +61,5 @@ add_custom_target(
 file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/include_server_tests.cmake CONTENT "include(\"${entries}\" OPTIONAL)\n")
 set_property(DIRECTORY APPEND PROPERTY TEST_INCLUDE_FILES ${PROJECT_BINARY_DIR}/include_server_tests.cmake)
 
-add_dependencies(label_failover valkey_swim server_test_entries)
+add_dependencies(label_failover valkey_swim valkey-swim-keeper server_test_entries)
 add_dependencies(label_cluster label_failover valkey_swim_next)

@@ -12,6 +12,7 @@
 #include "module/config/bind_names.hpp"
 #include "module/filter/command_catalogue.hpp"
 #include "module/server_api/databases.hpp"
+#include "runtime/keeper_log.hpp"
 #include "runtime/randomness.hpp"
 #include "runtime/stand_in.hpp"
 
@@ -141,9 +142,14 @@ bool Host::start_node(std::string& error) {
   if (!resolve_bind(settings.bind, error)) return false;
   settings.lease = &lease_;
   settings.keeper = &keeper_;
-  if (settings_.own.keeper) {  // before there are threads
+  if (settings_.own.keeper && !settings_.own.sidecar.empty()) {
+    keeper_.start(sidecar_.open(settings_.own.sidecar, settings));
+  } else if (settings_.own.keeper) {  // before there are threads
     const std::string log = std::filesystem::path(settings.directory) / settings_.server().text("logfile");
-    keeper_.start([&](const runtime::Keeper::Will& will) { runtime::stand_in(settings, will, log); });
+    keeper_.start([&](const runtime::Keeper::Will& will) {
+      runtime::open_keeper_log(log);
+      runtime::stand_in(settings, will);
+    });
   }
   node_ = runtime::Node::start(
       settings, [this] { loop_.wake(); }, error);
@@ -201,6 +207,8 @@ void Host::after_beat() {
   const Instant now = runtime::instant_now();
   access_.users_changed();  // other modules may change them unseen
   engine_.mark_aof();
+  tend_sidecar(now);
+  sidecar_.lend_connections();
   const bool idle = engine_.keys() == reported_.keys && now < core_.routing().lease_until;
   if (!idle || now >= next_beat_) return work(now);
   if (!core_.on_turn(now)) return;
@@ -250,6 +258,7 @@ void Host::feed_core(Instant now) {
     report_wanted_ = true;
     settings_wanted_ |= settings_.set_seed_lookup(node_->seed_lookup());
     settings_wanted_ |= settings_.read_users();
+    tend_sidecar(now);  // There are no beats during a load.
     if (security_.policy_check_due(now)) security_.apply_peer_policy();
   }
   // Before the events: a report that one of them makes Core ask for follows the actions that come with it.
@@ -334,6 +343,7 @@ void Host::pump() {
 // which may forbid it. Core hears last what came of all this.
 void Host::before_sleep() {
   orderly_end_.on_turn();
+  sidecar_.end_closed_connections();
   if (std::exchange(beat_, false)) after_beat();
   if (fence_.window_open() && fence_.before_sleep(core_.routing(), runtime::instant_now())) {
     const auto& table = core_.routing();

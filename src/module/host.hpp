@@ -17,6 +17,7 @@
 #include "module/clients/held_clients.hpp"
 #include "module/clients/internal_client.hpp"
 #include "module/clients/run_as.hpp"
+#include "module/clients/sidecar.hpp"
 #include "module/clients/transactions.hpp"
 #include "module/clients/waiting_clients.hpp"
 #include "module/commands/bus_security.hpp"
@@ -81,12 +82,16 @@ class Host {
     return waiting_.answer(ctx);
   }
   void command_ran(const CommandResult& result) { usage_.on_result(result, engine_.replicas()); }
-  void client_connected(std::uint64_t client) { access_.connected(clients_.connect(client)); }
+  void client_connected(std::uint64_t client) {
+    access_.connected(clients_.connect(client));
+    sidecar_.client_connected(client);
+  }
   void client_gone(std::uint64_t client) {
     filter_.forget(client);
     usage_.forget(client);
     engine_.followers.gone(client);
     clients_.disconnect(client);
+    sidecar_.client_gone(client);
   }
   void key_written(Ctx* ctx, String* key, bool evicted);
   void listen_to_keys();
@@ -149,6 +154,7 @@ class Host {
   bool pulse(Instant now);
   void script_is_slow(Instant now);
   void give_vote_away();
+  void tend_sidecar(Instant now);
   void feed_core(Instant now);
   void report_engine(Instant now);
   void pump();
@@ -200,6 +206,7 @@ class Host {
   std::string loaded_from_;  // Settings::dump_path() at the start
   runtime::ServerClient outside_{[this] { loop_.wake(); }};
   Loop loop_;
+  Sidecar sidecar_{api_, ctx_, log_};
   runtime::Keeper keeper_;
   std::unique_ptr<runtime::Node> node_;
   BusSecurity security_;

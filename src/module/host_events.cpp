@@ -199,6 +199,12 @@ void Host::give_vote_away() {
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
 }
 
+void Host::tend_sidecar(Instant now) {
+  if (!sidecar_.tend(now)) return;
+  settings_.set_sidecar_warning(sidecar_.warning());
+  settings_wanted_ = true;
+}
+
 void Host::shutting_down() {
   if (!node_) return;
   engine_.mark_aof();

@@ -103,12 +103,13 @@ std::unique_ptr<StreamSender> Driver::make_sender() {
       });
 }
 
-// The port may still be a dead server's, or its stand-in's.
+// The port may still be a dead server's, or its stand-in's. A sidecar also has it until a moment after the dead server.
 bool Driver::take_sockets(std::string& error) {
   const auto limit = instant_now() + port_limit;
+  const bool has_sidecar = settings_.keeper != nullptr && !settings_.keeper->sidecar_status().empty();
   for (bool ends = stands_in(); !open_sockets(error); std::this_thread::sleep_for(port_poll)) {
     ends = ends || dismiss_stand_in(settings_);
-    if (!ends || instant_now() > limit) return false;
+    if (!(ends || has_sidecar) || instant_now() > limit) return false;
   }
   return true;
 }
@@ -435,6 +436,7 @@ void Driver::publish(Instant now) {
                                       .overtaken_writes = overtaken_writes_,
                                       .halted = halted_,
                                       .keeper = settings_.keeper ? settings_.keeper->status() : "",
+                                      .sidecar = settings_.keeper ? settings_.keeper->sidecar_status() : "",
                                   }));
 }
 

@@ -1,12 +1,9 @@
 #include "runtime/keeper.hpp"
 
 #include <signal.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
@@ -14,8 +11,8 @@
 
 #include "runtime/apart.hpp"
 #include "runtime/hang_up.hpp"
-#include "runtime/robust_mutex.hpp"
-#include "runtime/sockaddr.hpp"
+#include "runtime/keeper_memory.hpp"
+#include "runtime/sidecar_link.hpp"
 
 namespace vswim::runtime {
 
@@ -24,56 +21,11 @@ namespace {
 constexpr const char* process_name = "swim-keeper";
 constexpr auto start_limit = std::chrono::seconds(2);
 constexpr auto start_poll = std::chrono::microseconds(200);
-constexpr int repeated_after_ms[] = {2, 8, 30};  // datagrams get lost
-
-void pause_for(int milliseconds) {
-  const timespec time{0, milliseconds * 1'000'000L};
-  nanosleep(&time, nullptr);
-}
 
 }  // namespace
 
-struct Keeper::Shared {
-  RobustMutex server, node;  // held by the threads that act for this node
-  RobustMutex file;          // and by the one that writes its state file
-  RobustMutex keeper;        // held by the keeper
-  std::atomic<pid_t> process{0};
-  std::atomic<bool> watches{false};
-  struct Datagram {  // as the kernel takes it
-    KernelAddress to, from;
-    std::size_t size = 0;
-    std::array<char, word_bytes_max> bytes;
-
-    void send() const {
-      const int out = socket(to.storage.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-      if (from.size_bytes != 0)  // else from whatever address leads there
-        static_cast<void>(bind(out, reinterpret_cast<const sockaddr*>(&from.storage), from.size_bytes));
-      sendto(out, bytes.data(), size, MSG_DONTWAIT | MSG_NOSIGNAL,
-             reinterpret_cast<const sockaddr*>(&to.storage), to.size_bytes);
-      close(out);
-    }
-  };
-  struct Words {
-    std::size_t count = 0;
-    std::array<Datagram, words_max> datagrams;
-    std::size_t plain_size = 0, secret_count = 0;
-    std::array<char, word_bytes_max> plain;
-    std::array<seal::Secret, seal::Keyring::keys_max> secrets;
-    bool loopback_only = false;
-
-    Will will() const {
-      Will made{{plain.data(), plain_size}, {}, loopback_only};
-      std::string error;  // they were one ring before
-      for (std::size_t i = 0; i < secret_count; ++i) made.keyring.install(secrets[i], error);
-      return made;
-    }
-  };
-  std::array<Words, 2> copies;
-  std::atomic<std::size_t> current{0};  // of the copies; the other one may be half written
-};
-
 void Keeper::start(const Heir& heir) {
-  auto* const memory = share<Shared>();
+  auto* const memory = share<KeeperMemory>();
   if (memory == nullptr) return fail("no memory can be shared: " + std::string(std::strerror(errno)));
   auto& shared = *memory;
   shared.server.lock();
@@ -94,22 +46,23 @@ void Keeper::start(const Heir& heir) {
   hang_up_after_this_process();
 }
 
-void Keeper::watch(Shared& shared, pid_t server, const Heir& heir) {
+void Keeper::start(const SidecarLink& sidecar) {
+  sidecar_ = &sidecar;
+  if (sidecar.memory() == nullptr) return fail(sidecar.problem());
+  shared_ = sidecar.memory();
+  hang_up_after_this_process();
+}
+
+void Keeper::watch(KeeperMemory& shared, pid_t server, const Heir& heir) {
   shared.process = getpid();
   close_all_files();
   if (chdir("/") != 0 || !shared.keeper.inherit()) return;
   shared.watches = true;
   shared.server.outlive(server);
   shared.node.outlive(server);
-  const auto& left = shared.copies[shared.current];
-  const auto say = [&] {
-    for (std::size_t i = 0; i < left.count; ++i) left.datagrams[i].send();
-  };
-  say();
-  for (const int pause : repeated_after_ms) {
-    pause_for(pause);
-    say();
-  }
+  const auto& left = shared.words();
+  left.send();
+  left.repeat();
   if (!heir || left.plain_size == 0) return;
   shared.file.outlive(server);
   heir(left.will());
@@ -146,10 +99,17 @@ void Keeper::leave(const std::vector<Word>& words, const Will& will) {
 
 std::string Keeper::status() const {
   if (shared_ == nullptr) return "no: " + missing_;
+  if (sidecar_ != nullptr) return sidecar_->problem().empty() ? "yes" : "no: no sidecar is attached";
   if (shared_->keeper.is_held())
     return getpid() == 1 ? "maybe: the server is process 1 of its container" : "yes";
   return "no: process " + std::to_string(process()) + " (" + process_name +
          ") was ended; the server's next start brings another";
+}
+
+std::string Keeper::sidecar_status() const {
+  if (sidecar_ == nullptr) return "";
+  const auto problem = sidecar_->problem();
+  return problem.empty() ? "attached" : "no: " + problem;
 }
 
 void Keeper::fail(const std::string& reason) {
@@ -162,6 +122,7 @@ Note Keeper::introduction() const {
     return {failed_ ? NoteLevel::warning : NoteLevel::notice,
             "no keeper: " + missing_ + ". When this server dies, the others wait for its lease to end"};
   }
+  if (sidecar_ != nullptr) return {NoteLevel::notice, "keeper: this server relies on a sidecar"};
   const std::string text = "keeper: process " + std::to_string(process()) +
                            " tells the others at once when this server has died, and votes in its place";
   if (getpid() != 1) return {NoteLevel::notice, text};

@@ -28,6 +28,9 @@
 
 namespace vswim::runtime {
 
+struct KeeperMemory;
+class SidecarLink;
+
 class Keeper {
  public:
   struct Word {
@@ -47,6 +50,8 @@ class Keeper {
   // In the main thread, before it has much memory and before there are others. What is shared stays until the
   // process ends: a mutex that is held must not go.
   void start(const Heir& heir = {});
+  // The keeper is a program of its own (sidecar.hpp), and none is forked. The link outlives the node.
+  void start(const SidecarLink& sidecar);
 
   void hold_file();  // by the thread that writes the state file
 
@@ -54,17 +59,18 @@ class Keeper {
   void hold();
   // In the place of the former ones. Never waits; the keeper finds either of them whole.
   void leave(const std::vector<Word>& words, const Will& will);
-  std::string status() const;  // "yes", or "no: " or "maybe: " and why
+  std::string status() const;          // "yes", or "no: " or "maybe: " and why
+  std::string sidecar_status() const;  // "attached", or "no: " and why; empty if none is configured
 
   int process() const;        // its id; 0 without one
   Note introduction() const;  // for the log, after the start
 
  private:
-  struct Shared;
   void fail(const std::string& reason);
-  static void watch(Shared& shared, pid_t server, const Heir& heir);
+  static void watch(KeeperMemory& shared, pid_t server, const Heir& heir);
 
-  Shared* shared_ = nullptr;
+  KeeperMemory* shared_ = nullptr;
+  const SidecarLink* sidecar_ = nullptr;
   std::string missing_ = "swim.keeper is no";
   bool failed_ = false;
 };

@@ -82,6 +82,7 @@ InfoFields node_info(const provider::Provider& provider, const BusSecurity& secu
   add(fields, "overtaken_writes", runtime.overtaken_writes);
   add(fields, "halted", runtime.halted ? 1 : 0);
   if (!runtime.keeper.empty()) fields.emplace_back("keeper", runtime.keeper);
+  if (!runtime.sidecar.empty()) fields.emplace_back("sidecar", runtime.sidecar);
   add_security(fields, security);
   add(fields, "seats", provider.seat_statuses().size());
   if (const auto* seat = provider.own_seat()) add_seat(fields, *seat);

@@ -18,7 +18,8 @@ struct RuntimeCounters {
   std::uint64_t clock_gaps = 0, longest_gap_ms = 0;
   std::uint64_t overtaken_writes = 0;
   bool halted = false;
-  std::string keeper;  // its status; empty where there cannot be one
+  std::string keeper;   // its status; empty where there cannot be one
+  std::string sidecar;  // its status; empty if none is configured
 };
 
 InfoFields node_info(const provider::Provider& provider, const BusSecurity& security,

@@ -1,10 +1,17 @@
 // A mutex between processes of which the kernel tells when the thread that holds it has ended.
+//
+// A process that waits for that end only reads the mutex. If it were killed in pthread_mutex_lock, the kernel would compare
+// the owner's thread id with its own, and mark the owner as dead if they were equal (handle_futex_death). In two PID
+// namespaces they can be equal.
 #pragma once
 
+#include <linux/futex.h>
 #include <pthread.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/types.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <new>
@@ -23,13 +30,23 @@ class RobustMutex {
     pthread_mutex_init(&mutex_, &kind);
     pthread_mutexattr_destroy(&kind);
   }
-  void lock() { pthread_mutex_lock(&mutex_); }
+  void lock() {
+    pthread_mutex_lock(&mutex_);
+    __atomic_fetch_or(&mutex_.__data.__lock, FUTEX_WAITERS, __ATOMIC_SEQ_CST);  // or the kernel wakes nobody
+  }
   // Waits for who has it. True: that thread has ended.
   bool inherit() { return pthread_mutex_lock(&mutex_) == EOWNERDEAD; }
   // Until no thread of that process has it. The kernel tells at once, unless its list of what a thread holds is
   // spoiled, as by a server that crashes and tests its memory: so whoever waits looks for the process, too.
-  void outlive(pid_t process) {
+  void outlive(pid_t process) const {
     while (!is_free_within(look_interval_s) && !has_ended(process)) continue;
+  }
+  // It was never locked, or its owner has ended. A signal may shorten the wait.
+  bool is_free_within(int seconds) const {
+    const timespec limit{seconds, 0};
+    if (const int seen = word(); (seen & FUTEX_TID_MASK) != 0)
+      syscall(SYS_futex, &mutex_.__data.__lock, FUTEX_WAIT, seen, &limit, nullptr, 0);
+    return (word() & FUTEX_TID_MASK) == 0;
   }
   bool is_held() {
     const int answer = pthread_mutex_trylock(&mutex_);
@@ -39,13 +56,7 @@ class RobustMutex {
 
  private:
   static constexpr int look_interval_s = 5;
-  bool is_free_within(int seconds) {
-    timespec until{};
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += seconds;
-    const int answer = pthread_mutex_timedlock(&mutex_, &until);
-    return answer == 0 || answer == EOWNERDEAD;
-  }
+  int word() const { return __atomic_load_n(&mutex_.__data.__lock, __ATOMIC_SEQ_CST); }
 
   pthread_mutex_t mutex_;
 };

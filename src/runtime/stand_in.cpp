@@ -1,6 +1,5 @@
 #include "runtime/stand_in.hpp"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/inotify.h>
@@ -11,13 +10,13 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <ctime>
 #include <filesystem>
 #include <semaphore>
 #include <set>
 #include <variant>
 
 #include "base/hash.hpp"
+#include "runtime/keeper_log.hpp"
 #include "runtime/state_file.hpp"
 #include "runtime/thread_signals.hpp"
 
@@ -25,34 +24,14 @@ namespace vswim::runtime {
 
 namespace {
 
-// A line as the server writes them.
-void say(const Note& note) {
-  if (note.level != NoteLevel::notice && note.level != NoteLevel::warning) return;
-  timespec now{};
-  clock_gettime(CLOCK_REALTIME, &now);
-  tm local{};
-  std::array<char, 32> time{};
-  std::strftime(time.data(), time.size(), "%d %b %Y %H:%M:%S", localtime_r(&now.tv_sec, &local));
-  dprintf(STDERR_FILENO, "%d:K %s.%03ld %c <swim> keeper: %s\n", getpid(), time.data(),
-          now.tv_nsec / 1'000'000, note.level == NoteLevel::warning ? '#' : '*', note.text.c_str());
-}
-
 [[noreturn]] void end(const std::string& why) {
-  say({NoteLevel::notice, "it ends: " + why});
+  keeper_log({NoteLevel::notice, "it ends: " + why});
   _exit(0);
 }
 
 [[noreturn]] void fail(const std::string& why) {
-  say({NoteLevel::warning, "it cannot vote in the server's place: " + why});
+  keeper_log({NoteLevel::warning, "it cannot vote in the server's place: " + why});
   _exit(1);
-}
-
-// A keeper has no files. What is written to the first three must never reach the state file.
-void open_standard_files(const std::string& log) {
-  for (int file = STDIN_FILENO; file <= STDERR_FILENO; ++file) {
-    if (file == STDERR_FILENO && ::open(log.c_str(), O_WRONLY | O_APPEND | O_NONBLOCK) == file) break;
-    if (::open("/dev/null", O_RDWR) != file) _exit(1);
-  }
 }
 
 // A socket without a file: as the port that it is named after, it belongs to a network namespace and to a process.
@@ -126,7 +105,7 @@ class FileWatch {
   for (;;) {
     news.acquire();
     const auto events = node->drain_events();
-    for (const auto& note : node->drain_notes()) say(note);
+    for (const auto& note : node->drain_notes()) keeper_log(note);
     for (const auto& event : events) {
       if (const auto* down = std::get_if<contract::ClusterDown>(&event)) end(down->reason);
     }
@@ -144,9 +123,8 @@ void end_at_sigterm() {
 }  // namespace
 
 // This thread waits for no disk, so that it is always there to make way.
-void stand_in(NodeSettings settings, const Keeper::Will& will, const std::string& log) {
+void stand_in(NodeSettings settings, const Keeper::Will& will) {
   end_at_sigterm();
-  open_standard_files(log);
   settings.last_words = will.last_words;
   settings.keyring = will.keyring;
   settings.loopback_only = will.loopback_only;

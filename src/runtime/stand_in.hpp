@@ -6,15 +6,13 @@
 // It may be killed at any moment, as the node itself.
 #pragma once
 
-#include <string>
-
 #include "runtime/keeper.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::runtime {
 
-// In the keeper; ends its process. `settings`: of the node's start. `log`: a file for what it has to say, or empty.
-[[noreturn]] void stand_in(NodeSettings settings, const Keeper::Will& will, const std::string& log);
+// In the keeper; ends its process. `settings`: of the node's start.
+[[noreturn]] void stand_in(NodeSettings settings, const Keeper::Will& will);
 
 // By a server that finds the port of its bus taken. True: a stand-in has it, and was asked to end.
 bool dismiss_stand_in(const NodeSettings& settings);

@@ -172,6 +172,7 @@ core::Settings Settings::for_core() const {
   settings.seeds = split_words(own.seeds, seed_separators).empty() ? 0 : core::Settings::unknown_seeds;
   settings.is_no_seed = settings.seeds != 0 && (!seed_lookup_ || seed_lookup_->omits_this_server);
   settings.warnings = warnings_;
+  if (!sidecar_warning_.empty()) settings.warnings.push_back(sidecar_warning_);
   settings.modules = module_names();
   for (const auto& other : modules_) {
     if (other.finds_cluster) settings.modules_in_cluster.push_back(other.plain_name());

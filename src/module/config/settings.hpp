@@ -43,6 +43,7 @@ class Settings {
   bool set_seed_lookup(const std::optional<runtime::SeedLookup>& lookup) {
     return std::exchange(seed_lookup_, lookup) != lookup;
   }
+  void set_sidecar_warning(std::string warning) { sidecar_warning_ = std::move(warning); }
   void set_modules(std::vector<OtherModule> modules) { modules_ = std::move(modules); }
   std::vector<std::string> module_names() const;  // including this module's
   // Returns whether that changes what for_core() or for_node() gives. Other modules may change users unseen, so this asks the server.
@@ -69,6 +70,7 @@ class Settings {
   ServerSettings server_;
   std::uint16_t bus_port_;
   std::vector<std::string> warnings_;
+  std::string sidecar_warning_;
   std::vector<OtherModule> modules_;
   std::optional<runtime::SeedLookup> seed_lookup_;
   sentinel::Users sentinel_users_;
