@@ -7,7 +7,9 @@ set(tool_folder share/valkey-swim)
 set(installed_module ${CMAKE_INSTALL_PREFIX}/${modules}/libvalkey_swim.so)
 set(installed_settings ${CMAKE_INSTALL_FULL_SYSCONFDIR}/valkey/swim.conf)
 set(installed_docs ${CMAKE_INSTALL_FULL_DATADIR}/doc/valkey-swim)
+set(installed_programs ${CMAKE_INSTALL_PREFIX}/bin)
 configure_file(packaging/swim.conf.in ${PROJECT_BINARY_DIR}/swim.conf @ONLY)
+configure_file(packaging/valkey-swim-keeper.service.in ${PROJECT_BINARY_DIR}/valkey-swim-keeper.service @ONLY)
 
 install(CODE "set(CMAKE_INSTALL_DO_STRIP ON)")
 set(folders ${CMAKE_INSTALL_FULL_SYSCONFDIR}/valkey ${installed_docs} ${CMAKE_INSTALL_FULL_BINDIR} ${CMAKE_INSTALL_PREFIX}/${modules}
@@ -26,6 +28,8 @@ install(CODE "if(NOT EXISTS \"\$ENV{DESTDIR}${installed_settings}\") # it is the
 foreach(unit valkey-server valkey-server@)
   install(FILES packaging/valkey-server.service.d.conf DESTINATION lib/systemd/system/${unit}.service.d RENAME swim.conf)
 endforeach()
+install(TARGETS valkey-swim-keeper RUNTIME DESTINATION bin)
+install(FILES ${PROJECT_BINARY_DIR}/valkey-swim-keeper.service DESTINATION lib/systemd/system)
 install(FILES LICENSE DESTINATION ${installed_docs} RENAME copyright)
 install(FILES README.md DESTINATION ${installed_docs})
 install(DIRECTORY contrib DESTINATION ${installed_docs})

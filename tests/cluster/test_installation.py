@@ -94,6 +94,15 @@ def test_the_tool_runs_from_the_package_under_all_its_names(package):
             check(usage.startswith(f"usage: {' '.join(words)} "), usage)
 
 
+@pytest.mark.parametrize("package", ["deb", "archive"])
+def test_the_unit_of_the_keeper_names_a_program_of_the_package(package):
+    deb, archive = packages()
+    root = new_folder()
+    run(*(("dpkg-deb", "-x", deb, root) if package == "deb" else ("tar", "-xzf", archive, "-C", root)))
+    program = re.search(r"^ExecStart=/(\S+)", (root / "usr/lib/systemd/system/valkey-swim-keeper.service").read_text(), re.M)[1]
+    check(run(root / program, "--help").startswith("usage: valkey-swim-keeper "), "its usage")
+
+
 def test_the_deb_and_the_image_bring_the_libraries_of_the_tool():
     needed = {"python3", "python3-redis", "python3-prometheus-client"}
     depends = run("dpkg-deb", "--field", packages()[0], "Depends")
