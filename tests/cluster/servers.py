@@ -40,6 +40,7 @@ class Server:
         self.config = dict(config or {})
         self.module_arguments = list(module_arguments)
         self.process = None
+        self.sidecars = []  # of sidecars.py
         self.die_with_us = True
         self.stopped = False  # by SIGSTOP
         self.may_crash = False  # Otherwise a crash fails the test.
@@ -166,6 +167,8 @@ class Server:
 
     def kill_keeper(self):
         """So that nobody tells of its death or votes in its place."""
+        for sidecar in self.sidecars:
+            sidecar.kill()
         with contextlib.suppress(ProcessLookupError):
             if keeper := self.keeper():
                 os.kill(keeper, signal.SIGKILL)
