@@ -38,7 +38,8 @@ vswim_program(valkey-swim-keeper ${PROJECT_SOURCE_DIR}/src/runtime/main_keeper.c
 set_source_files_properties(${PROJECT_SOURCE_DIR}/src/runtime/sidecar_offer.cpp PROPERTIES
                             COMPILE_DEFINITIONS VSWIM_VERSION="${PROJECT_VERSION}" SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT VSWIM_SANITIZE)
-  target_link_options(valkey-swim-keeper PRIVATE -Wl,--gc-sections -static-libstdc++ -static-libgcc)
+  target_link_options(valkey-swim-keeper PRIVATE -Wl,--gc-sections -static-libstdc++ -static-libgcc
+                      -Wl,--wrap=_dl_find_object,-u,__wrap__dl_find_object)
 endif()
 
 vswim_program(simulate ${PROJECT_SOURCE_DIR}/src/sim/main_simulate.cpp LINKS vswim_sim)
