@@ -12,6 +12,7 @@ from clusters import Cluster  # noqa: E402
 from expect import Skipped, wait_until  # noqa: E402
 from network import Network, run  # noqa: E402
 from resp import RespError, tag_of  # noqa: E402
+from sidecars import Sidecar, kill_container, wait_attached  # noqa: E402
 
 BOOT_S = 1.5  # the others ask for a machine's address once a second, and then deliver what they had kept for it
 
@@ -85,6 +86,13 @@ class Confined(Cluster):
             group.remove()
 
 
+def with_sidecars(count, **options):
+    cluster = Cluster(count, **options)
+    for server in cluster:
+        Sidecar(server).start()
+    return cluster
+
+
 def quiet_network(count, **options):
     return Network(count, trace=False, **options)
 
@@ -95,6 +103,11 @@ def quiet_network(count, **options):
 def kill(cluster, victims, slots):
     for victim in victims:
         victim.signal(signal.SIGKILL)
+
+
+def kill_all_processes(cluster, victims, slots):
+    wait_attached(*(victim for victim in victims if victim.sidecars and not victim.native))
+    kill_container(*victims)
 
 
 def kill_during_save(cluster, victims, slots):
@@ -195,6 +208,8 @@ class Cause:
 
 CAUSES = {
     "kill": Cause("kill -9", kill),
+    "container": Cause("kill -9 of all processes of its container", kill_all_processes),
+    "sidecar": Cause("the same, with the keeper in a sidecar", kill_all_processes, cluster=with_sidecars),
     "half": Cause("kill -9 of two of four primaries at once", kill, primaries=4, victims=2),
     "save": Cause("kill -9 while a BGSAVE child has copies of the connections", kill_during_save),
     "oom": Cause("out of memory in a cgroup", run_out_of_memory, restart_with_memory, Confined),

@@ -11,7 +11,8 @@ usage: bench/failover.py [--count 10] [--native [--node-timeouts 15000,5000,2000
   --causes       each a run of its own:
 CAUSES
 An outage is the time from a writer's last good write at the lost primary to its first good one at another node. `null`: none
-within LIMIT s. Isolation and loss of power need root, ip and nft; out of memory needs root and a memory cgroup.
+within LIMIT s. Isolation and loss of power need root, ip and nft; out of memory needs root and a memory cgroup; container
+and sidecar need root.
 """
 import argparse
 import json
