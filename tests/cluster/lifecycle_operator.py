@@ -14,6 +14,7 @@ from lifecycle_copies import DATA_FILES
 from lifecycle_machines import UNPRIVILEGED, Disks, UnsyncedFiles, data_folder, reboot
 from lifecycle_oracle import Loss, Survey
 from lifecycle_script import FILES, SERVERS_MAX, SLOW_SCRIPT_S, STALL_LIMIT_MS
+from lifecycle_sidecars import SidecarActions
 from processes import new_folder, take_port
 from resp import RespError, slot_of
 from servers import Server
@@ -74,8 +75,9 @@ def kill_group(server):
         os.killpg(server.pid, signal.SIGKILL)
 
 
-class Operator:
+class Operator(SidecarActions):
     def __init__(self, script, version, clients, copies):
+        super().__init__()
         deployment = script.deployment
         self.deployment, self.version, self.clients, self.copies = deployment, version, clients, copies
         self.config = {"swim.core-stall-limit-ms": STALL_LIMIT_MS} if script.has("slow_script") else {}
@@ -103,6 +105,7 @@ class Operator:
             server.config["swim.migratable-modules"] = "search,odd"
         self.announcements.configure(server, number)
         self.disks.attach(server)
+        self.give_sidecar(server, number)
         self.servers.append(server)
         return server
 
@@ -145,6 +148,7 @@ class Operator:
 
     def launch(self, servers):
         self.reap()
+        self.revive_sidecars(servers)
         for server in servers:
             self.log_starts[server] = len(server.log())
             server.start(wait=False)
@@ -468,6 +472,7 @@ class Operator:
 
     def repair(self):
         """Ends what the script has left broken. A server refuses writes until a failed save has succeeded."""
+        self.thaw_sidecars()
         for server in self.servers:
             if server.config.pop("rdb-key-save-delay", None):
                 attempt(server, "CONFIG", "SET", "rdb-key-save-delay", 0)

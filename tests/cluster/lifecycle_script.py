@@ -14,6 +14,7 @@ The first line may also have these settings:
   search=yes               there are two other modules, before this one on every second server: a search module with the loader,
                            and one whose commands block, without the loader if the server allows that
   backups=yes              valkey-swim backup runs again and again
+  sidecars=all             the keepers run in sidecars (lifecycle_sidecars.py); with `some`, those of every second server do
 """
 import dataclasses
 import random
@@ -46,6 +47,13 @@ PLAIN = {
     "power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2, "rollout": 3,
     "dual_channel": 2,
 }  # fmt: skip
+# These are drawn in addition, and only where there are sidecars.
+SIDECARS = ("no", "some", "all")
+SIDECAR_WITH_TARGET = {
+    "kill_container": 4, "kill_container_if_ok": 1, "crash_loop": 2, "kill_sidecar": 2, "restart_sidecar": 2, "second_sidecar": 1,
+    "freeze_sidecar": 2,
+}  # fmt: skip
+SIDECAR_PLAIN = {"restart_sidecars": 2, "thaw_sidecars": 2}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -60,6 +68,7 @@ class Deployment:
     announce: str = "no"
     search: str = "no"
     backups: str = "no"
+    sidecars: str = "no"
 
     def data_servers(self):
         return max(self.shards, 1) * (1 + self.replicas)
@@ -92,13 +101,13 @@ class Script:
 
 
 def is_action(name, *arguments):
-    if name in WITH_TARGET:
+    if name in WITH_TARGET | SIDECAR_WITH_TARGET:
         return len(arguments) == 2 and arguments[0] in TARGETS and arguments[1].isdigit()
     if name in WITH_NUMBER:
         return len(arguments) == 1 and arguments[0].isdigit()
     if name == "wait":
         return len(arguments) == 1 and arguments[0].replace(".", "", 1).isdigit()
-    return name in PLAIN and not arguments
+    return name in PLAIN | SIDECAR_PLAIN and not arguments
 
 
 def parse(text):
@@ -107,6 +116,7 @@ def parse(text):
         raise ValueError("the script is empty")
     settings, choices = {}, {"files": (*FILES, "mixed"), "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
     choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED), "search": ("yes", "no"), "backups": ("yes", "no")}
+    choices["sidecars"] = SIDECARS
     for word in lines[0]:
         name, _, value = word.partition("=")
         if name in ("shards", "replicas", "arbiters") and value.isdigit():
@@ -148,7 +158,17 @@ def draw(seed):
         actions.append((name, *target, *number))
         if seconds := rng.choice((0, 0, 0.1, 0.5, 2, 4)):
             actions.append(("wait", str(seconds)))
-    return Script(deployment, tuple(actions))
+    return with_sidecars(Script(deployment, tuple(actions)), random.Random(f"sidecars {seed}"))
+
+
+def with_sidecars(script, rng):
+    """Gives some scripts sidecars, and inserts actions on them between the others."""
+    sidecars, actions = rng.choice(("no", "no", *SIDECARS, "all")), list(script.actions)
+    weights = SIDECAR_WITH_TARGET | SIDECAR_PLAIN
+    for name in rng.choices(list(weights), list(weights.values()), k=0 if sidecars == "no" else rng.randint(0, 6)):
+        target = (rng.choice(TARGETS), str(rng.randrange(SERVERS_MAX))) if name in SIDECAR_WITH_TARGET else ()
+        actions.insert(rng.randint(0, len(actions)), (name, *target))
+    return Script(dataclasses.replace(script.deployment, sidecars=sidecars), tuple(actions))
 
 
 def shrink(script, still_fails):

@@ -103,6 +103,16 @@ PINNED = {
         prefer replica 0
         break_link replica 0
         fail_disk primary 0""",
+    "sidecars": """
+        shards=0 replicas=2 files=always confirmed=yes sidecars=all
+        second_sidecar primary 0
+        crash_loop primary 0
+        freeze_sidecar replica 0
+        kill_container replica 0
+        start_all
+        thaw_sidecars
+        kill_container primary 0
+        restart_sidecars""",
     "full_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes
         fill_disk_if_ok replica 0
