@@ -52,9 +52,9 @@ def deaths(server):
 
 
 def kill(*servers):
-    """Returns when their sidecars vote for them. A server is silent until its start is on its disk, and leaves no last words before."""
+    """Returns when their sidecars vote. A server is silent until its start is on its disk, and leaves no last words before."""
     wait_attached(*servers)
-    wait_until(lambda: all(server.fields("INFO", "swim")["swim_packets_out"].strip() != "0" for server in servers), "they have spoken")
+    wait_until(lambda: all(s.fields("INFO", "swim")["swim_packets_out"].strip() != "0" for s in servers), "they have spoken")
     before = [server.log().count(STANDS_IN) for server in servers]
     kill_container(*servers)
     for server, count in zip(servers, before):
