@@ -41,7 +41,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- define "valkey-swim.users" -}}
 {{- $users := deepCopy .Values.auth.users }}
 {{- if and .Values.auth.enabled .Values.metrics.enabled }}
-{{- $_ := set $users "metrics" "+info +cluster|info +cluster|shards +cluster|myid +cluster|myshardid +swim.cluster" }}
+{{- $_ := set $users "metrics" "+info +cluster|info +cluster|shards +cluster|myid +cluster|myshardid" }}
 {{- end }}
 {{- toYaml $users }}
 {{- end }}
