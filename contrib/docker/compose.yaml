@@ -1,23 +1,44 @@
-# Three primaries with a replica each, as six containers on one machine, to try things out. In this folder, with the module
-# built (build/release) and Docker Compose 2.23 or later:
+# Three primaries with a replica each, as six containers on one machine. Build the image valkey-swim:9.1 with
+# packaging/Containerfile, and then run these commands in this folder:
 #
 #   openssl rand -hex 32 > cluster-secret
 #   sudo chown 999 cluster-secret
-#   docker compose up --build --detach --wait
-#   docker compose exec valkey-0 valkey-cli -c
+#   echo "VALKEY_PASSWORD=$(openssl rand -hex 32)" > .env
+#   docker compose up --detach --wait
+#   docker compose exec valkey-0 valkey-swim status
 #
-# They form a cluster by themselves. Redirects name containers, so clients run in this network, too. `docker compose down --volumes` ends it with its data.
-x-server: &server
+# The servers form a cluster by themselves. Redirects name containers, so clients must run in the same network. The metrics are at
+# metrics:9122 there. `docker compose down --volumes` removes the cluster with its data.
+#
+# `docker compose up` replaces all changed containers at once. To upgrade without an outage, replace one after the other:
+#
+#   for number in 0 1 2 3 4 5; do docker compose up --detach --wait valkey-$number || break; done
+x-container: &container
   image: valkey-swim:9.1
-  build:
-    context: ../../build/release
-    dockerfile_inline: |
-      FROM valkey/valkey:9.1
-      COPY libvalkey_swim.so /usr/lib/valkey/modules/
+  pull_policy: never
   init: true
   restart: unless-stopped
-  # A primary hands over first: 2 s, or 10 s more while its replica is behind.
-  stop_grace_period: 1m
+  user: "999:999"
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  environment:
+    # The health check, valkey-cli and valkey-swim log in with this variable.
+    REDISCLI_AUTH: ${VALKEY_PASSWORD:?put it into the file .env}
+
+x-server: &server
+  <<: *container
+  command:
+    - sh
+    - -c
+    - >-
+      exec valkey-server /etc/valkey/valkey.conf
+      --cluster-announce-hostname "$$HOSTNAME" --cluster-announce-human-nodename "$$HOSTNAME"
+      --requirepass "$$REDISCLI_AUTH" --primaryauth "$$REDISCLI_AUTH"
+  # This is twice the maxmemory of valkey.conf, because syncs and rewrites fork the server.
+  mem_limit: 1g
+  # Before a primary ends, it waits up to 60 s for a replica that is still syncing.
+  stop_grace_period: 90s
   configs:
     - {source: valkey.conf, target: /etc/valkey/valkey.conf}
   secrets:
@@ -27,33 +48,18 @@ x-server: &server
   healthcheck:
     test: [CMD, valkey-cli, -e, SWIM.READY]
     interval: 5s
-    start_period: 1m
+    start_period: 10m
 
 services:
-  valkey-0:
-    <<: *server
-    command: [valkey-server, /etc/valkey/valkey.conf, --cluster-announce-hostname, valkey-0]
-    volumes: ["data-0:/data"]
-  valkey-1:
-    <<: *server
-    command: [valkey-server, /etc/valkey/valkey.conf, --cluster-announce-hostname, valkey-1]
-    volumes: ["data-1:/data"]
-  valkey-2:
-    <<: *server
-    command: [valkey-server, /etc/valkey/valkey.conf, --cluster-announce-hostname, valkey-2]
-    volumes: ["data-2:/data"]
-  valkey-3:
-    <<: *server
-    command: [valkey-server, /etc/valkey/valkey.conf, --cluster-announce-hostname, valkey-3]
-    volumes: ["data-3:/data"]
-  valkey-4:
-    <<: *server
-    command: [valkey-server, /etc/valkey/valkey.conf, --cluster-announce-hostname, valkey-4]
-    volumes: ["data-4:/data"]
-  valkey-5:
-    <<: *server
-    command: [valkey-server, /etc/valkey/valkey.conf, --cluster-announce-hostname, valkey-5]
-    volumes: ["data-5:/data"]
+  valkey-0: {<<: *server, hostname: valkey-0, volumes: ["data-0:/data"]}
+  valkey-1: {<<: *server, hostname: valkey-1, volumes: ["data-1:/data"]}
+  valkey-2: {<<: *server, hostname: valkey-2, volumes: ["data-2:/data"]}
+  valkey-3: {<<: *server, hostname: valkey-3, volumes: ["data-3:/data"]}
+  valkey-4: {<<: *server, hostname: valkey-4, volumes: ["data-4:/data"]}
+  valkey-5: {<<: *server, hostname: valkey-5, volumes: ["data-5:/data"]}
+  metrics:
+    <<: *container
+    command: [valkey-swim, metrics, "valkey:6379", --listen, "0.0.0.0:9122"]
 
 configs:
   valkey.conf: {file: ../kubernetes/valkey.conf}

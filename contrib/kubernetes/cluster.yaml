@@ -1,17 +1,24 @@
-# Three primaries with a replica each, as six pods. In this folder:
+# Three primaries with a replica each, as six pods. The Helm chart offers more (docs/kubernetes.md). In this folder:
 #
 #   openssl rand -hex 32 > cluster-secret
+#   openssl rand -hex 32 | tr -d '\n' > password
 #   kubectl apply -k .
 #   kubectl rollout status statefulset/valkey
 #
-# They form a cluster by themselves. The image is made by packaging/Containerfile.
+# The pods form a cluster by themselves. packaging/Containerfile builds the image. A pod that has lost its volume comes back as a
+# new server and takes the place of the old one.
 #
-# A pod that lost its volume comes back as a new server and takes the place of the old one.
+# To grow to five shards, add the pods first:
 #
-#   kubectl scale statefulset/valkey --replicas=8
+#   kubectl scale statefulset/valkey --replicas=10
+#   kubectl exec valkey-0 -- valkey-swim scale valkey-0.valkey:6379 --shards 5
 #
-# makes a fourth shard of the two new pods. --replicas=6 ends them again: they give their slots to the others first, and are listed as
-# failed until they are back or you `CLUSTER FORGET` them. Take away as many as you have added, and let each step end before the next.
+# To shrink, move the slots first. Removing pods that still have slots takes the cluster down until they are back.
+#
+#   kubectl exec valkey-0 -- valkey-swim scale valkey-0.valkey:6379 --shards 3
+#   kubectl scale statefulset/valkey --replicas=6
+#
+# Put the new numbers into `replicas` below and `swim.shards` in valkey.conf before you apply these files again.
 apiVersion: v1
 kind: Service
 metadata:
@@ -36,6 +43,21 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels: {app: valkey}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: valkey
+spec:
+  podSelector:
+    matchLabels: {app: valkey}
+  policyTypes: [Ingress]
+  ingress:
+    # Every pod of the namespace may be a client, but only the servers may reach the cluster bus.
+    - from: [{podSelector: {}}]
+      ports: [{port: 6379}]
+    - from: [{podSelector: {matchLabels: {app: valkey}}}]
+      ports: [{port: 16379}, {port: 16379, protocol: UDP}]
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -76,23 +98,28 @@ spec:
       containers:
         - name: valkey
           image: valkey-swim:9.1
-          args:
-            - valkey-server
-            - /etc/valkey/valkey.conf
-            - --cluster-announce-hostname
-            - $(POD_NAME).valkey.$(NAMESPACE).svc
-            # The servers of a shard are placed on different nodes.
-            - --availability-zone
-            - $(NODE_NAME)
+          # With the node as the availability zone, the servers of a shard are placed on different nodes.
+          command:
+            - sh
+            - -c
+            - >-
+              exec valkey-server /etc/valkey/valkey.conf
+              --cluster-announce-hostname "$POD_NAME.valkey.$NAMESPACE.svc" --cluster-announce-human-nodename "$POD_NAME"
+              --availability-zone "$NODE_NAME" --requirepass "$REDISCLI_AUTH" --primaryauth "$REDISCLI_AUTH"
+          # The limit is twice the maxmemory of valkey.conf, because syncs and rewrites fork the server.
+          resources:
+            requests: {cpu: 100m, memory: 1Gi}
+            limits: {memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           env:
             - name: NODE_NAME
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
-            # If valkey.conf sets a password, put it into this Secret too. The probe and the preStop hook log in with it.
+            # The probe, the preStop hook and valkey-swim log in with this variable.
             - name: REDISCLI_AUTH
-              valueFrom: {secretKeyRef: {name: valkey-secret, key: password, optional: true}}
+              valueFrom: {secretKeyRef: {name: valkey-secret, key: password}}
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: NAMESPACE

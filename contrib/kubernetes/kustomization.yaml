@@ -1,5 +1,6 @@
 resources:
   - cluster.yaml
+  - metrics.yaml
 configMapGenerator: # another valkey.conf restarts the pods, one after the other
   - name: valkey-conf
     files:
@@ -8,5 +9,6 @@ secretGenerator: # another secret restarts nobody: CLUSTER KEYRING takes it (doc
   - name: valkey-secret
     files:
       - cluster-secret
+      - password
     options:
       disableNameSuffixHash: true
