@@ -78,7 +78,7 @@ if(VSWIM_MUTATIONS)
   add_dependencies(label_mutations simulate unit_cutover)
 endif()
 
-foreach(folder fuzz model host compat)
+foreach(folder fuzz model host compat platform)
   add_subdirectory(${PROJECT_SOURCE_DIR}/tests/${folder} ${PROJECT_BINARY_DIR}/tests/${folder})
 endforeach()
 include(${CMAKE_CURRENT_LIST_DIR}/server_tests.cmake)

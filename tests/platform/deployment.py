@@ -1,0 +1,53 @@
+"""What the servers of every platform have in common."""
+import json
+
+from expect import wait_until
+
+LIMIT_S = 300
+
+
+class Deployment:
+    """A subclass provides status_script(), a script that prints the answer to SWIM.STATUS JSON."""
+
+    def __init__(self, machine):
+        self.machine = machine
+
+    def status(self):
+        return json.loads(self.machine.attempt(self.status_script()).stdout)
+
+    def nodes(self, role=None):
+        return [node for shard in self.status()["shards"] for node in shard["nodes"] if role in (None, node["role"])]
+
+    def primary(self):
+        """The name of one of the primaries."""
+        return self.nodes("primary")[-1]["name"]
+
+    def wait_for_metrics(self, host, servers):
+        fetch = f"import urllib.request as r; print(r.urlopen('http://{host}:9122/metrics', timeout=10).read().decode())"
+
+        def up():
+            lines = self.machine.attempt("python3", fetch).stdout.splitlines()
+            return [float(line.split()[-1]) for line in lines if line.startswith("valkey_swim_up")]
+
+        wait_until(lambda: up() == [1] * servers, f"the metrics show {servers} servers, all of them up", LIMIT_S, 2)
+
+    def wait_whole(self, shards, replicas):
+        """Waits until the slots are evenly shared, every replica is in sync, and any server may fail."""
+
+        def whole():
+            status = self.status()
+            serving = [shard for shard in status["shards"] if shard["slot_count"]]
+            sizes = [sum(node["role"] == "primary" or bool(node.get("in_sync")) for node in shard["nodes"]) for shard in serving]
+            even = all(abs(shard["slot_count"] - 16384 / shards) <= 1 for shard in serving)
+            if status["verdict"] != "ok" or sizes != [1 + replicas] * shards or not even:
+                raise ValueError(f"{status['summary']}; servers in sync: {sizes}")
+            return True
+
+        wait_until(whole, f"there are {shards} shards with {replicas} replicas each", LIMIT_S, 1)
+
+    def kill_cgroups_of(self, *pids):
+        """Kills containers or units as a whole, as the kernel does when a container of Kubernetes is out of memory."""
+        self.machine.run(f"""
+            cgroups=$(for pid in {" ".join(pids)}; do sed -n 's/^0:://p' /proc/$pid/cgroup; done)
+            for cgroup in $cgroups; do echo 1 > /sys/fs/cgroup$cgroup/cgroup.kill; done
+        """)

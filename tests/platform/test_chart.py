@@ -1,0 +1,83 @@
+"""The Helm chart on real Kubernetes, under writers whose writes are confirmed. bench/platforms.py measures the pauses."""
+import shlex
+
+from control_plane import NODE, ZONE
+from expect import check, equal, wait_until
+from pods import CHART
+from writing import writing
+
+TLS = {"tls": {"enabled": True, "existingSecret": "certificates", "authClients": True}}
+USERS = {"auth": {"users": {"app": "~app:* +@all -@admin"}}}
+SLOW_SYNCS = {"extraConfig": "rdb-key-save-delay 20000"}
+
+
+def survive_faults(pods, writers, shards, replicas):
+    """A container is killed, a pod is evicted, and all pods are upgraded. The generated secrets stay the same."""
+    secrets = pods.get("secret/valkey-secret")["data"]
+    for fault in (pods.kill_container, pods.evict):
+        fault(pods.primary())
+        pods.wait_whole(shards, replicas)
+        writers.survive(fault.__name__)
+    before = pods.identities()
+    pods.upgrade(SLOW_SYNCS)
+    pods.wait_whole(shards, replicas)
+    writers.survive("a rolling upgrade")
+    check(all(before[pod] != now for pod, now in pods.identities().items()), "every pod has been replaced")
+    equal(pods.get("secret/valkey-secret")["data"], secrets, "the secrets after an upgrade")
+
+
+def test_cluster_with_tls_and_users(pods):
+    certificates = pods.add_certificates()
+    pods.install({"replicas": 1} | TLS | USERS)
+    pods.wait_whole(3, 1)
+    equal({node["zone"] for node in pods.nodes()}, {NODE}, "the failure domains")
+    pods.wait_for_metrics(pods.metrics_host, 6)
+    as_app = f"-c --no-auth-warning --user app --pass {pods.secret('password-app')}"
+    equal(pods.call("valkey-0", f"{as_app} SET app:1 x"), "OK", "the user's own key")
+    check("NOPERM" in pods.call("valkey-0", f"{as_app} SET other x"), "the user may not write other keys")
+    check("NOAUTH" in pods.kubectl(f"exec valkey-0 -- env -u REDISCLI_AUTH {pods.cli} PING"), "a password is required")
+    with writing(pods.machine, f"{pods.host}:6379", "--certificates", certificates, password=pods.secret("password")) as writers:
+        survive_faults(pods, writers, 3, 1)
+    pods.wait_for_metrics(pods.metrics_host, 6)
+
+
+def test_set_without_volumes(pods):
+    pods.install({"mode": "set", "persistence": {"enabled": False}, "failureDomain": "zone", "minSyncReplicas": 1} | USERS)
+    pods.wait_whole(1, 2)
+    equal({node["zone"] for node in pods.nodes()}, {ZONE}, "the failure domains")
+    pods.wait_for_metrics(pods.metrics_host, 3)
+    with writing(pods.machine, f"{pods.host}:6379", password=pods.secret("password")) as writers:
+        survive_faults(pods, writers, 1, 2)
+    for login in ("", f"--no-auth-warning --user app --pass {pods.secret('password-app')}"):
+        answer = pods.call("valkey-0", f"-p 26379 {login} SENTINEL GET-MASTER-ADDR-BY-NAME mymaster")
+        equal(answer.split(), [f"{pods.primary()}.{pods.host}", "6379"], "the primary that the Sentinel port names")
+
+
+def test_serving_without_a_majority(pods):
+    """Both replicas lose their pods and their votes at once, without a chance to hand them over."""
+    pods.install({"mode": "set", "persistence": {"enabled": False}, "auth": {"enabled": False}, "serveWithoutMajority": True})
+    pods.wait_whole(1, 2)
+    with writing(pods.machine, f"{pods.host}:6379", "--unconfirmed") as writers:
+        replicas = [node["name"] for node in pods.nodes("replica")]
+        pods.lose(replicas)
+        writers.survive("the loss of both replicas")
+        pods.wait_whole(1, 2)
+
+
+def test_own_secret_and_disruption_budget(pods):
+    password = "a \"b\" 'c' \\x41 $d #e"
+    pods.kubectl("create secret generic own --from-literal cluster-secret=0123456789abcdef0123456789abcdef"
+                 f" --from-literal password={shlex.quote(password)}")
+    pods.install({"mode": "set", "existingSecret": "own", "metrics": {"enabled": False}})
+    pods.wait_whole(1, 2)
+    with writing(pods.machine, f"{pods.host}:6379", password=password):
+        pods.kubectl(f"cordon {NODE}")  # The evicted pod cannot come back.
+        try:
+            wait_until(lambda: pods.try_eviction("valkey-2").returncode == 0, "one pod may be evicted", 60, 1)
+            check("disruption budget" in pods.try_eviction("valkey-1").stderr, "a second eviction is refused")
+        finally:
+            pods.kubectl(f"uncordon {NODE}")
+        pods.wait_whole(1, 2)
+    for change in ("mode=cluster", "auth.enabled=false", "persistence.enabled=false"):
+        refusal = pods.machine.attempt(f"helm -n {pods.namespace} upgrade valkey {CHART} --reuse-values --set {change}").stderr
+        check("An upgrade cannot change" in refusal, f"{change} is refused: {refusal}")

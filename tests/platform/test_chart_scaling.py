@@ -1,0 +1,59 @@
+"""helm upgrade and helm rollback change the number of pods, under writers whose writes are confirmed."""
+from expect import check, equal, wait_until
+from pods import CHART
+from writing import writing
+
+
+def check_not_restarted(pods, before):
+    equal({pod: now for pod, now in pods.identities().items() if pod in before}, before, "the containers of the pods that stay")
+
+
+def wait_forgotten(pods, servers):
+    wait_until(lambda: len(pods.call("valkey-0", "SWIM.CLUSTER NODES").splitlines()) == servers, "the rest is forgotten", 180, 2)
+
+
+def test_shards(pods):
+    """The rollback grows the cluster again, with the volumes that the drained servers have left."""
+    certificates = pods.add_certificates()
+    pods.install({"replicas": 1, "tls": {"enabled": True, "existingSecret": "certificates"}})
+    pods.wait_whole(3, 1)
+    before = pods.identities()
+    with writing(pods.machine, f"{pods.host}:6379", "--certificates", certificates, password=pods.secret("password")) as writers:
+        for shards in (5, 3):
+            pods.upgrade({"shards": shards})
+            pods.wait_whole(shards, 1)
+            writers.survive(f"an upgrade to {shards} shards")
+        wait_forgotten(pods, 6)
+        for revision, shards in ((2, 5), (1, 3)):
+            pods.helm(f"rollback valkey {revision} --timeout 20m")
+            pods.wait_ready()
+            pods.wait_whole(shards, 1)
+            writers.survive(f"a rollback to {shards} shards")
+    check_not_restarted(pods, before)
+
+
+def test_replicas_of_a_set(pods):
+    """The primary is among the servers that leave."""
+    pods.install({"mode": "set"})
+    pods.wait_whole(1, 2)
+    before = pods.identities()
+    with writing(pods.machine, f"{pods.host}:6379", password=pods.secret("password")) as writers:
+        pods.upgrade({"replicas": 4})
+        pods.wait_whole(1, 4)
+        pods.call("valkey-4", "SWIM.CLUSTER FAILOVER")
+        wait_until(lambda: pods.primary() == "valkey-4", "valkey-4 is the primary", 60, 1)
+        pods.upgrade({"replicas": 2})
+        pods.wait_whole(1, 2)
+        writers.survive("from three servers to five and back")
+    wait_forgotten(pods, 3)
+    check_not_restarted(pods, before)
+
+
+def test_no_pod_is_removed_if_the_data_does_not_fit(pods):
+    pods.install({"replicas": 1, "maxmemory": "32mb", "scaling": {"patienceSeconds": 60}})
+    pods.wait_whole(3, 1)
+    before = pods.identities()
+    with writing(pods.machine, f"{pods.host}:6379", "--ballast", "900", password=pods.secret("password")):
+        upgrade = pods.machine.attempt(f"helm -n {pods.namespace} upgrade valkey {CHART} --reuse-values --set shards=2")
+        check("pre-upgrade hooks failed" in upgrade.stderr, f"the upgrade fails: {upgrade.stdout}{upgrade.stderr}")
+    check_not_restarted(pods, before)
