@@ -23,6 +23,12 @@ resources:
   requests: {cpu: 100m, memory: 1Gi}
   limits: {memory: 1Gi}
 
+# The sidecar that reports the death of the server's container.
+keeper:
+  resources:
+    requests: {cpu: 10m, memory: 16Mi}
+    limits: {memory: 64Mi}
+
 # With 1 or more, a reply waits until this many replicas have the write, so that no failover loses it.
 minSyncReplicas: 0
 # With true, a shard that has lost most of its voters goes on serving. If they were only cut off, the shard has two primaries for

@@ -21,6 +21,7 @@ port 6379
 {{- end }}
 loadmodule /usr/lib/valkey/modules/libvalkey_swim.so
 swim.secret-file /etc/swim/cluster-secret
+swim.sidecar /run/valkey-swim/keeper.sock
 swim.min-sync-replicas {{ int .Values.minSyncReplicas }}
 swim.serve-without-majority {{ .Values.serveWithoutMajority | ternary "yes" "no" }}
 {{- if eq .Values.mode "set" }}

@@ -44,6 +44,16 @@ spec:
         {{- end }}
         {{- end }}
         {{- end }}
+      initContainers:
+        # This sidecar outlives the server's container. It reports the server's death at once, and votes in its place.
+        - name: keeper
+          {{- include "valkey-swim.containerSettings" . | nindent 10 }}
+          restartPolicy: Always
+          command: [valkey-swim-keeper, /run/valkey-swim/keeper.sock]
+          resources: {{ toJson .Values.keeper.resources }}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: keeper, mountPath: /run/valkey-swim}
       containers:
         - name: valkey
           {{- include "valkey-swim.containerSettings" . | nindent 10 }}
@@ -94,12 +104,15 @@ spec:
             - {name: config, mountPath: /etc/valkey, readOnly: true}
             - {name: secret, mountPath: /etc/swim, readOnly: true}
             - {name: run, mountPath: /run/valkey}
+            - {name: keeper, mountPath: /run/valkey-swim}
             {{- include "valkey-swim.tlsMount" . | nindent 12 }}
       volumes:
         - name: config
           configMap: {name: {{ $name }}-config}
         - name: secret
           secret: {secretName: {{ include "valkey-swim.secretName" . | quote }}, defaultMode: 0440}
+        - name: keeper
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: run
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         {{- include "valkey-swim.tlsVolume" . | nindent 8 }}
