@@ -32,7 +32,8 @@ install(TARGETS valkey-swim-keeper RUNTIME DESTINATION bin)
 install(FILES ${PROJECT_BINARY_DIR}/valkey-swim-keeper.service DESTINATION lib/systemd/system)
 install(FILES LICENSE DESTINATION ${installed_docs} RENAME copyright)
 install(FILES README.md DESTINATION ${installed_docs})
-install(DIRECTORY contrib DESTINATION ${installed_docs})
+install(DIRECTORY contrib DESTINATION ${installed_docs} # without the secrets that its examples make in a checkout
+        PATTERN cluster-secret EXCLUDE PATTERN password EXCLUDE PATTERN .env EXCLUDE)
 install(DIRECTORY docs DESTINATION ${installed_docs})
 
 # The operator's tool. Its programs lie beside their package, where any version of Python finds it, and bin has links to them.

@@ -185,7 +185,8 @@ typedef struct vswim_settled { /* ours: no node with a lease can still be behind
 typedef struct vswim_witness_cost { /* ours, see witness_costs */
   size_t struct_bytes;
   char node_id[VSWIM_ID_SIZE + 1];
-  uint8_t cost; /* the node with the least is preferred; 0 for nodes that are not named */
+  uint8_t
+      cost; /* the node with the least is preferred; 0 for nodes that are not named, 255 for one that is about to leave */
   /* The same number for nodes that may fail together, those of the own shard too; 0: none. */
   uint64_t zone;
 } vswim_witness_cost;

@@ -110,6 +110,8 @@ struct WitnessCost {  // what speaks against a node as witness of this node's sh
   std::uint64_t zone = 0;  // the same for nodes that fail together, the shard's own too; 0: none
   friend bool operator==(const WitnessCost&, const WitnessCost&) = default;
 };
+constexpr std::uint8_t cost_of_leaving_node =
+    255;               // A shard prefers three voters to five that include such a node.
 struct WitnessCosts {  // instead of those before; advice, without effect on safety
   std::vector<WitnessCost> costs;
 };

@@ -26,7 +26,6 @@ void ShardLog::State::choose(Instant now, std::vector<Voter> data, const std::ve
     input.members.push_back(contender(voter.node, voter.role == Role::data));
     if (voter.node == preferred) input.fixed = input.members.size();
   }
-  input.five = settings.tolerated_losses > 1 || data_seats(input.members.size(), false) > 3;
   const auto is_free = [&](const NodeId& node) {
     return node != seat.node && !is_to_leave(node) &&
            std::ranges::find(data, node, &Voter::node) == data.end() &&
@@ -39,6 +38,11 @@ void ShardLog::State::choose(Instant now, std::vector<Voter> data, const std::ve
   for (const auto& node : witness_candidates.nodes) {
     if (is_free(node) && may_be_asked(now, node)) input.others.push_back(contender(node, false));
   }
+  // Nodes that are about to leave may all end at once, and could take a majority of five votes with them.
+  const auto leaving = static_cast<std::size_t>(std::ranges::count(
+      input.others, contract::cost_of_leaving_node, [](const Contender& one) { return one.standing.cost; }));
+  const bool has_five = leaving == 0 || input.members.size() + input.others.size() - leaving >= 5;
+  input.five = has_five && (settings.tolerated_losses > 1 || data_seats(input.members.size(), false) > 3);
   if (input == chosen_from) return;  // at every heartbeat
   chosen_from = std::move(input);
   chosen = choose_voters(chosen_from);

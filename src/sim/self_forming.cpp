@@ -50,6 +50,8 @@ class Forming {
     machines_ = static_cast<std::size_t>(world.shards * (1 + world.replicas));
     world.seeds = static_cast<std::uint32_t>(machines_);
     world.rebalance = settings.seed % 2 == 0;
+    world.advises_witnesses = true;
+    world.tolerated_losses = settings.seed % 4 < 2 ? 1 : 2;
     return world;
   }
 

@@ -37,6 +37,7 @@ from tiers import PRESENT
 
 SLOTS = (1000, 7000, 10000, 15000)
 RECOVERY_LIMIT_S = 40
+DRAIN_LIMIT_S = 120
 OK_LIMIT_S = 6
 SETTLING_S = 15  # A server settles for 20 s, and a request may take a few.
 REMEDY_LIMIT_S, REMEDIES_MAX = 10, 8
@@ -131,7 +132,7 @@ def two_primaries(servers, key):
 
 
 def dissolved_shards(server, shards):
-    """No action of a script empties a shard, so only the module can have done so."""
+    """The module never leaves fewer shards than swim.shards."""
     with contextlib.suppress(OSError, RespError):
         info = server.cluster_info()
         if info["cluster_slots_assigned"] == "16384" and int(info["cluster_size"]) < shards:
@@ -160,7 +161,7 @@ class Run:
             primaries = [server for server in self.operator.running() if is_primary(server)]
             self.findings += two_primaries(primaries, random.choice(self.keys))
             for server in primaries[:1] if self.script.deployment.shards else ():
-                self.findings += dissolved_shards(server, self.script.deployment.shards)
+                self.findings += dissolved_shards(server, self.operator.least_shards())
             if now() >= end:
                 return
             time.sleep(min(0.2, max(end - now(), 0)))
@@ -234,6 +235,18 @@ class Run:
                 if attempt(server, "RPUSH", mailbox, "mail") == 1 and attempt(server, "LLEN", mailbox) == 0:
                     self.findings.append(Finding("abandoned_wait", f"{mailbox} was emptied at {server}", []))
 
+    def expect_drained_servers(self):
+        """A lost server that is not forgotten still counts, so the cluster may keep a shard for which it has too few."""
+        def is_stuck():
+            shards = json.loads(self.status("JSON") or "{}").get("shards", [])
+            nodes = [node for shard in shards for node in shard["nodes"]]
+            placed = {node["id"] for shard in shards if shard["slot_count"] for node in shard["nodes"]}
+            draining = {attempt(server, self.operator.cluster, "MYID") for server in self.operator.servers_that_can_be_drained()}
+            return all(node["answers"] for node in nodes) and placed & draining
+
+        if not happens(lambda: not is_stuck(), DRAIN_LIMIT_S):
+            self.findings.append(Finding("not_drained", f"a draining server still has data:\n{self.status()}", []))
+
     def may_move_on(self):
         """During a rollout, only the last new server is asked, as long as its readiness covers the whole cluster."""
         server, since = self.replaced
@@ -288,6 +301,8 @@ class Run:
             self.expect_handover()
             self.perform("repair")
             served = self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S)
+            if served and self.operator.servers_that_can_be_drained():
+                self.expect_drained_servers()
             self.watch(1)
         finally:
             for crowd in self.clients.crowds:

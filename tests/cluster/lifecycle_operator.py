@@ -13,6 +13,7 @@ from lifecycle_addresses import Announcements
 from lifecycle_copies import DATA_FILES
 from lifecycle_machines import UNPRIVILEGED, Disks, UnsyncedFiles, data_folder, reboot
 from lifecycle_oracle import Loss, Survey
+from lifecycle_scaling import ScalingActions
 from lifecycle_script import FILES, SERVERS_MAX, SLOW_SCRIPT_S, STALL_LIMIT_MS
 from lifecycle_sidecars import SidecarActions
 from processes import new_folder, take_port
@@ -75,7 +76,7 @@ def kill_group(server):
         os.killpg(server.pid, signal.SIGKILL)
 
 
-class Operator(SidecarActions):
+class Operator(SidecarActions, ScalingActions):
     def __init__(self, script, version, clients, copies):
         super().__init__()
         deployment = script.deployment

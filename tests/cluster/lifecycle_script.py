@@ -54,6 +54,7 @@ SIDECAR_WITH_TARGET = {
     "freeze_sidecar": 2,
 }  # fmt: skip
 SIDECAR_PLAIN = {"restart_sidecars": 2, "thaw_sidecars": 2}
+SCALING = {"swap_server": 4, "scale_down": 3, "drain_server": 1, "undrain_server": 1}  # These are added to some scripts.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -101,7 +102,7 @@ class Script:
 
 
 def is_action(name, *arguments):
-    if name in WITH_TARGET | SIDECAR_WITH_TARGET:
+    if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING:
         return len(arguments) == 2 and arguments[0] in TARGETS and arguments[1].isdigit()
     if name in WITH_NUMBER:
         return len(arguments) == 1 and arguments[0].isdigit()
@@ -158,7 +159,15 @@ def draw(seed):
         actions.append((name, *target, *number))
         if seconds := rng.choice((0, 0, 0.1, 0.5, 2, 4)):
             actions.append(("wait", str(seconds)))
-    return with_sidecars(Script(deployment, tuple(actions)), random.Random(f"sidecars {seed}"))
+    script = with_sidecars(Script(deployment, tuple(actions)), random.Random(f"sidecars {seed}"))
+    return with_scaling(script, random.Random(f"scaling {seed}"))
+
+
+def with_scaling(script, rng):
+    actions = list(script.actions)
+    for name in rng.choices(list(SCALING), list(SCALING.values()), k=rng.choice((0, 0, 0, 1, 2, 3))):
+        actions.insert(rng.randint(0, len(actions)), (name, rng.choice(TARGETS), str(rng.randrange(SERVERS_MAX))))
+    return Script(script.deployment, tuple(actions))
 
 
 def with_sidecars(script, rng):

@@ -113,6 +113,13 @@ PINNED = {
         thaw_sidecars
         kill_container primary 0
         restart_sidecars""",
+    "scaling": """
+        shards=2 replicas=1 files=always confirmed=yes rebalance=yes
+        scale_down primary 0
+        wait 6
+        kill primary 1
+        start_all
+        swap_server primary 0""",
     "full_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes
         fill_disk_if_ok replica 0

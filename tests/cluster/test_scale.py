@@ -50,6 +50,7 @@ def check_served(servers, keys, shards):
 def test_two_shards_come_go_and_come_back(confirming_replicas):
     cluster = pods(8, 4, shards=2, min_sync_replicas=confirming_replicas)
     staying, extra = cluster[:4], cluster[4:]
+    wait_until(lambda: all(primary.call("FLUSHALL") for primary, _, _ in cluster.shards()), "all shards accept writes")
     keys = load_keys([server.address for server in staying], 300)
     for server in extra:
         server.start()

@@ -65,10 +65,11 @@ ASSIGNED_CONDITIONAL = r"(?m)^[ \t]*\([^;{}]*\?[^;{}]*:[^;{}]*\)\s*=\s*[\w:<>]*\
 LINES_MAX = 500
 SOURCE = (".hpp", ".cpp", ".h", ".c")
 
-# Folders that exist on one machine only, and hosts that packages are fetched from.
+# Folders that exist on one machine only, and hosts that packages are fetched from. Kubernetes has labels that
+# begin with pod-security, and are no hosts.
 MACHINE_PATH = r"(?<![\w.$}-])/(work|root)/"
 PACKAGE_HOST = (
-    r"\b(deb|apt|security|snapshot|archive|packages?|registry|repo|mirrors?)(\.[a-z0-9-]+)+\.(org|com|net|io|dev)\b"
+    r"\b(?<!pod-)(deb|apt|security|snapshot|archive|packages?|registry|repo|mirrors?)(\.[a-z0-9-]+)+\.(org|com|net|io|dev)\b"
     r"|\bpythonhosted\b|\bpypi\.[a-z]+\b|\.pkg\.dev\b"
 )
 

@@ -11,7 +11,7 @@ from expect import wait_until
 
 CHART = "/opt/valkey-swim/contrib/helm/valkey-swim"
 TLS_OPTIONS = "--tls --cacert /etc/tls/ca.crt --cert /etc/tls/tls.crt --key /etc/tls/tls.key"
-RESTRICTED = "pod-security" ".kubernetes.io/enforce=restricted"  # In one piece, check_house.py takes it for a package host.
+RESTRICTED = "pod-security.kubernetes.io/enforce=restricted"
 # Two cores must have room for the requests of 15 pods.
 SMALL = {"maxmemory": "64mb", "resources": {"requests": {"cpu": "10m", "memory": "128Mi"}}}
 

@@ -20,7 +20,7 @@ void WitnessAdvice::tick() {
       costs[route.primary].cost = 1;
   }
   for (const auto& [node, member] : view_.members()) {
-    if (local_.is_draining(node)) costs[node].cost = 2;  // It is about to end.
+    if (local_.is_draining(node)) costs[node].cost = contract::cost_of_leaving_node;
   }
   std::vector<contract::WitnessCost> list;
   list.reserve(costs.size());

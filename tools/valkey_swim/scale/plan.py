@@ -63,6 +63,7 @@ def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
         raise Refusal("this cluster does not place its servers by itself (swim.shards is 0); use valkey-cli --cluster")
     named = list(dict.fromkeys(find_server(survey, name) for name in names))
     plan = plan_for_shards(survey, shards, named) if shards else plan_for_servers(survey, named)
+    plan.drained.sort(key=natural_order)
     if plan.shards != len(survey.shards):
         if not survey.rebalances:
             raise Refusal("the number of shards changes only with swim.rebalance yes on all servers")
