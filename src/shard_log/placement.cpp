@@ -39,9 +39,9 @@ void ShardLog::State::choose(Instant now, std::vector<Voter> data, const std::ve
     if (is_free(node) && may_be_asked(now, node)) input.others.push_back(contender(node, false));
   }
   // Nodes that are about to leave may all end at once, and could take a majority of five votes with them.
-  const auto leaving = static_cast<std::size_t>(std::ranges::count(
+  const auto departing = static_cast<std::size_t>(std::ranges::count(
       input.others, contract::cost_of_leaving_node, [](const Contender& one) { return one.standing.cost; }));
-  const bool has_five = leaving == 0 || input.members.size() + input.others.size() - leaving >= 5;
+  const bool has_five = departing == 0 || input.members.size() + input.others.size() - departing >= 5;
   input.five = has_five && (settings.tolerated_losses > 1 || data_seats(input.members.size(), false) > 3);
   if (input == chosen_from) return;  // at every heartbeat
   chosen_from = std::move(input);
