@@ -9,7 +9,7 @@ def check_not_restarted(pods, before):
 
 
 def wait_forgotten(pods, servers):
-    wait_until(lambda: len(pods.call("valkey-0", "SWIM.CLUSTER NODES").splitlines()) == servers, "the rest is forgotten", 180, 2)
+    wait_until(lambda: len(pods.nodes()) == servers, "the rest is forgotten", 180, 2)
 
 
 def test_shards(pods):
@@ -56,4 +56,8 @@ def test_no_pod_is_removed_if_the_data_does_not_fit(pods):
     with writing(pods.machine, f"{pods.host}:6379", "--ballast", "900", password=pods.secret("password")):
         upgrade = pods.machine.attempt(f"helm -n {pods.namespace} upgrade valkey {CHART} --reuse-values --set shards=2")
         check("pre-upgrade hooks failed" in upgrade.stderr, f"the upgrade fails: {upgrade.stdout}{upgrade.stderr}")
+        log = pods.kubectl("logs job/valkey-shrink")
+        check("Nothing was changed" in log and "needs more maxmemory" in log, f"the Job gives the reason: {log}")
+        pods.upgrade({"shards": 3})
+        pods.wait_whole(3, 1)
     check_not_restarted(pods, before)

@@ -2,9 +2,10 @@
 # The running servers are asked which those are, because a rollback runs this hook as it was rendered for an earlier revision.
 set -eu
 
+if [ "$MODE" = set ]; then command=SWIM.CLUSTER; else command=CLUSTER; fi
 nodes=$(
   for address in $(getent ahosts "$SERVICE" | cut -d ' ' -f 1 | sort -u); do
-    timeout 10 valkey-cli -e -h "$address" "$@" SWIM.CLUSTER NODES || true
+    timeout 10 valkey-cli -e -h "$address" "$@" $command NODES || true
   done | grep -F ".$SERVICE"
 ) || {
   echo "No server answers, so it is unknown whether pods with data would be removed."
