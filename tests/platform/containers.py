@@ -7,8 +7,9 @@ from expect import ROOT, wait_until
 from instructions import commands_in
 
 FOLDER = "/opt/valkey-swim/contrib/docker"
-START, UPGRADE = commands_in("contrib/docker/compose.yaml")
+START, UPGRADE, AFTER_BOOT = commands_in("contrib/docker/compose.yaml")
 NAMES = [f"valkey-{number}" for number in range(6)]
+SERVICES = [f"{kind}-{number}" for number in range(6) for kind in ("network", "keeper", "valkey")]
 
 
 class Containers(Deployment):
@@ -18,6 +19,12 @@ class Containers(Deployment):
     def status_script(self):
         return f"cd {FOLDER}; docker compose exec valkey-0 valkey-cli SWIM.STATUS JSON"
 
+    def info_script(self, name):
+        return f"cd {FOLDER}; docker compose exec {name} valkey-cli INFO swim"
+
+    def keeper_log(self, name):
+        return self.run(f"docker compose logs {name.replace('valkey', 'keeper')}")
+
     def password(self):
         return self.run(". ./.env; echo $VALKEY_PASSWORD")
 
@@ -25,7 +32,10 @@ class Containers(Deployment):
         return self.run(f"docker inspect --format '{{{{{field}}}}}' $(docker compose ps --all --quiet {name})")
 
     def address(self, name):
-        return self.inspect(name, "range .NetworkSettings.Networks}}{{.IPAddress}}{{end")
+        return self.inspect(name.replace("valkey", "network"), "range .NetworkSettings.Networks}}{{.IPAddress}}{{end")
+
+    def identities(self):
+        return set(self.run(f"docker compose ps --all --quiet {' '.join(SERVICES)}").split())
 
     def publish_names(self):
         """Docker resolves the names only for containers, but the writers run beside them. Returns the writers' seeds."""
@@ -40,7 +50,7 @@ class Containers(Deployment):
 
     def upgrade(self):
         """A new label makes Compose replace the containers, as a new image would."""
-        labels = "".join(f"  {name}: {{labels: {{upgraded: '{self.inspect(name, '.Id')}'}}}}\n" for name in NAMES)
+        labels = "".join(f"  {name}: {{labels: {{upgraded: '{self.inspect(name, '.Id')}'}}}}\n" for name in SERVICES)
         self.machine.write(f"{FOLDER}/compose.override.yaml", f"services:\n{labels}")
         self.run(UPGRADE)
 

@@ -4,10 +4,12 @@ import json
 from expect import wait_until
 
 LIMIT_S = 300
+TOLERATED_IMBALANCE = 0.02  # The module moves no slots for less.
 
 
 class Deployment:
-    """A subclass provides status_script(), a script that prints the answer to SWIM.STATUS JSON."""
+    """A subclass provides status_script(), a script that prints the answer to SWIM.STATUS JSON. One with sidecars also provides
+    info_script(name), which prints that server's INFO swim, and keeper_log(name)."""
 
     def __init__(self, machine):
         self.machine = machine
@@ -38,12 +40,29 @@ class Deployment:
             status = self.status()
             serving = [shard for shard in status["shards"] if shard["slot_count"]]
             sizes = [sum(node["role"] == "primary" or bool(node.get("in_sync")) for node in shard["nodes"]) for shard in serving]
-            even = all(abs(shard["slot_count"] - 16384 / shards) <= 1 for shard in serving)
+            share = 16384 / shards
+            even = all(abs(shard["slot_count"] - share) <= share * TOLERATED_IMBALANCE + 2 for shard in serving)
             if status["verdict"] != "ok" or sizes != [1 + replicas] * shards or not even:
                 raise ValueError(f"{status['summary']}; servers in sync: {sizes}")
             return True
 
         wait_until(whole, f"there are {shards} shards with {replicas} replicas each", LIMIT_S, 1)
+
+    def wait_for_sidecars(self):
+        def missing():
+            names = [node["name"] for node in self.nodes()]
+            return [name for name in names if "swim_sidecar:attached" not in self.machine.attempt(self.info_script(name)).stdout]
+
+        wait_until(lambda: not missing(), "every server has its sidecar", LIMIT_S, 1)
+
+    def kill_primary_beside_its_sidecar(self):
+        """The sidecar must see the death, and then attach to the next server."""
+        self.wait_for_sidecars()
+        name = self.primary()
+        deaths = self.keeper_log(name).count("has ended")
+        self.kill_container(name)
+        wait_until(lambda: self.keeper_log(name).count("has ended") > deaths, f"the sidecar of {name} logs the death", 60, 1)
+        self.wait_for_sidecars()
 
     def kill_cgroups_of(self, *pids):
         """Kills containers or units as a whole, as the kernel does when a container of Kubernetes is out of memory."""
