@@ -172,7 +172,9 @@ class Forming {
     for (const auto node : away_) steady_.erase(node);
     for (const auto node : away_) cluster_.crash(node);
     pass(seconds(10));
-    expect("the cluster does not need drained servers");
+    if (!expect("the cluster does not need drained servers")) return;
+    for (const auto node : away_) forgotten_.insert(cluster_.node(node).id());
+    expect("drained servers that have ended are forgotten");
   }
 
   void restart_one_soon() {
@@ -217,6 +219,9 @@ class Forming {
         return lacks(node_name(index) + " still has data");
       if (away_.contains(index)) continue;
       if (!node.alive()) return lacks(node_name(index) + " is down");
+      if (std::ranges::any_of(node.membership().members,
+                              [&](const auto& one) { return forgotten_.contains(one.id); }))
+        return lacks(node_name(index) + " still knows a drained server");
       const auto& owner = node.core().routing().owner;
       if (std::ranges::find(owner, core::RoutingTable::unowned) != owner.end())
         return lacks(node_name(index) + " knows no owner of some slots");
@@ -280,6 +285,7 @@ class Forming {
   WorldTime whole_since_;
   std::string missing_;
   bool made_whole_ = false;
+  std::set<NodeId> forgotten_;  // No server may list these as members.
   std::set<NodeIndex> away_;    // on purpose
   std::set<NodeIndex> steady_;  // neither new nor away, while the cluster grows and shrinks
 };
