@@ -63,7 +63,7 @@ void Dealing::try_to_deal() {
   constexpr Duration straggler_timeout = seconds(3);  // The primaries are better spread over all servers.
   const auto servers = healthy_servers(local_);
   const auto founders = policy_.founders(servers, needed());
-  if (servers.size() < needed() || servers.size() < 2 || founders.empty()) return s_.quorum_since.reset();
+  if (servers.size() < needed() || founders.empty()) return s_.quorum_since.reset();
   if (!s_.quorum_since) s_.quorum_since = now_;
   if (!log_.formation()) {
     const auto before =

@@ -9,7 +9,8 @@ namespace vswim::core {
 
 std::size_t grants_needed(std::size_t shards, std::size_t replicas, std::size_t known) {
   const auto servers = std::max(shards * (1 + replicas), known);
-  return std::max(servers / 2 + 1, shards);
+  return std::max(
+      {servers / 2 + 1, shards, std::size_t{2}});  // A server that is alone may only have lost its disk.
 }
 
 SlotRange dealt_range(std::size_t index, std::size_t shards) {
