@@ -9,7 +9,8 @@ namespace vswim::core {
 
 namespace {
 
-constexpr Duration taker_timeout = seconds(10);
+constexpr Duration taker_timeout = seconds(10), retry_delay = seconds(30);
+constexpr Duration quiet_time = seconds(5);  // More servers may be on their way, or restarting.
 
 std::size_t replicas_per_shard(const LocalNode& local) {
   return static_cast<std::size_t>(local.settings.replicas);
@@ -36,11 +37,38 @@ std::vector<ShardSlots> slots_of_shards(const LocalNode& local, const Picture& p
 std::vector<ShardSlots> take_surplus(const LocalNode& local, const Picture& picture,
                                      std::vector<ShardSlots>& shards) {
   const auto ids = surplus_shards(local, picture);
-  const auto tail =
-      std::ranges::stable_partition(shards, [&](const ShardSlots& one) { return !ids.contains(one.shard); });
-  std::vector<ShardSlots> surplus(tail.begin(), tail.end());
-  shards.erase(tail.begin(), tail.end());
+  const auto is_surplus = [&](const ShardSlots& one) { return ids.contains(one.shard); };
+  std::vector<ShardSlots> surplus;
+  std::ranges::copy_if(shards, std::back_inserter(surplus), is_surplus);
+  std::erase_if(shards, is_surplus);
   return surplus;
+}
+
+// Servers become replicas only of a shard that has slots, and confirmed writes need a replica. So a new shard gets one slot first,
+// and the others when a replica has its data.
+std::vector<SlotMove> postpone_until_replicated(const LocalNode& local, const Picture& picture,
+                                                std::vector<SlotMove> moves) {
+  if (replicas_per_shard(local) == 0) return moves;
+  std::set<ShardId> waiting, joined;
+  for (const auto& [server, shard] : plan_replicas(picture, replicas_per_shard(local), 1))
+    joined.insert(shard);
+  for (const auto& shard : picture.shards) {
+    const auto is_copy = [&](const PlacedServer& one) { return one.id != shard.primary && one.has_data; };
+    const bool expects_replica = joined.contains(shard.shard) || shard.members.size() > 1;
+    if (expects_replica && std::ranges::none_of(shard.members, is_copy) &&
+        local.slots_of(shard.shard).count() == 1)
+      waiting.insert(shard.shard);
+  }
+  for (auto& move : moves) {
+    if (waiting.contains(move.to)) {
+      move.slots.reset();
+    } else if (local.slots_of(move.to).none()) {
+      move.slots = SlotSet().set(move.slots._Find_first());
+      waiting.insert(move.to);
+    }
+  }
+  std::erase_if(moves, [](const SlotMove& move) { return move.slots.none(); });
+  return moves;
 }
 
 bool all_serve(const LocalNode& local, const Picture& picture) {
@@ -63,12 +91,12 @@ bool Rebalance::give(const std::vector<SlotMove>& moves, const std::string& reas
   if (gifts.empty()) return false;
   s_.write = exports_.begin(gifts, std::nullopt);
   s_.gave_at = now_;
+  const auto is_first_slot = [&](const SlotGift& gift) { return gift.slots.count() == 1; };
+  s_.retry_at = now_ + (std::ranges::all_of(gifts, is_first_slot) ? quiet_time : retry_delay);
   return true;
 }
 
 void Rebalance::tick() {
-  constexpr Duration quiet_time = seconds(5);  // More servers may be on their way, or restarting.
-  constexpr Duration retry_delay = seconds(30);
   if (!local_.is_stopping()) s_.emptying.reset();
   if (!changes_.policy.rebalances() || !local_.primary_here || !log_.slots().owns_any()) return;
   const auto picture = picture_of(local_);
@@ -82,8 +110,9 @@ void Rebalance::tick() {
       !log_.exports().empty() || local_.has_open_import() ||
       std::ranges::any_of(table_.mode, [](SlotMode mode) { return mode != SlotMode::stable; });
   if (changes_.may_move() && !are_slots_moving &&
-      now_ >= std::max(s_.gave_at + retry_delay, s_.sharers_since + quiet_time))
-    give(plan_slot_moves(sharers, surplus), "rebalancing: slots ");
+      now_ >= std::max(s_.retry_at, s_.sharers_since + quiet_time))
+    give(postpone_until_replicated(local_, picture, plan_slot_moves(sharers, surplus)),
+         "rebalancing: slots ");
 }
 
 bool Rebalance::is_giving() const {

@@ -31,7 +31,7 @@ class Rebalance : Component {
   Exports& exports_;
   struct State {
     std::set<ShardId> sharers;  // the shards that should have slots
-    Instant sharers_since{}, gave_at = Instant::long_ago();
+    Instant sharers_since{}, gave_at = Instant::long_ago(), retry_at = Instant::long_ago();
     Ticket write;
     std::optional<Emptying> emptying;
   } s_;
