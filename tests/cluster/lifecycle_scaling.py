@@ -1,4 +1,4 @@
-"""The lifecycle fuzzer's actions that drain servers. They do not wait, so the following actions meet a drain that is under way."""
+"""The lifecycle fuzzer's actions that drain servers. They do not wait, so later actions meet a drain that is under way."""
 import contextlib
 
 from resp import RespError

@@ -169,6 +169,8 @@ def test_of_conflicting_libraries_the_first_is_restored():
     expect_failure(run("restore", target, folder), REFUSED, "the function library 'third'")
     expect_failure(run("restore", target, folder, "--replace"), 0, "is left out")
     equal(target.call("FCALL", "hello", 0), "hello", "the function")
+    target.call("FUNCTION", "LOAD", "REPLACE", target.call("FUNCTION", "LIST", "WITHCODE")[0][-1] + " -- changed")
+    expect_failure(run("restore", target, folder), REFUSED, "conflicts with one of the backup")
 
 
 @pytest.mark.versions("9.1", reason="it needs an older server beside it")

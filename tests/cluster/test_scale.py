@@ -8,6 +8,7 @@ from backups import NO_DELAY, TOOL
 from clusters import survives_a_loss
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from sets import DataSet
+from test_backup import LIBRARY
 
 pytestmark = pytest.mark.module_only("a native cluster does not place its servers")
 
@@ -68,6 +69,29 @@ def test_two_shards_come_go_and_come_back(confirming_replicas):
     check_served(cluster, keys, 4)
 
 
+def test_a_new_shard_gets_the_functions_and_waits_for_its_replica():
+    cluster = pods(4, 2, shards=1)
+    primary = cluster.shards()[0][0]
+    primary.call("FUNCTION", "LOAD", LIBRARY)
+    keys = load_keys([primary.address], 300)
+    for server in cluster[2:]:
+        server.config["repl-diskless-sync-delay"] = 3600
+        server.start()
+
+    def waiting_primary():
+        return next((server for server in cluster[2:] if "Delay next BGSAVE" in server.log()), None)
+
+    new = wait_until(waiting_primary, "the new shard has a replica without data", 90)
+    new.runs_longer_than(8, "the other shard has had the time to give more slots")
+    equal([len(slots) for owner, _, slots in cluster.shards() if owner is new], [1], "the slots of the new shard")
+    for server in cluster[2:]:
+        server.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    scale(primary, "--shards", 1, "--drain", *map(address, cluster[:2]))
+    cluster.kill(cluster[:2])
+    check_served(cluster[2:], keys, 1)
+    equal(cluster.shards()[0][0].call("FCALL", "hello", 0), "hello", "the function")
+
+
 def test_the_servers_that_stay_may_be_spread_over_all_shards():
     cluster = pods(6, 6, shards=3)
     keys = load_keys(cluster.addresses, 300)
@@ -82,7 +106,8 @@ def test_all_servers_of_a_shard_are_replaced(replicas):
     size = 1 + replicas
     cluster = pods(3 * size, 2 * size, shards=2, rebalance="no", replicas=replicas)
     keys = load_keys([cluster[0].address], 300)
-    old = [server for server in cluster.running() if server.call("CLUSTER", "MYSHARDID") == cluster[0].call("CLUSTER", "MYSHARDID")]
+    shard = cluster[0].call("CLUSTER", "MYSHARDID")
+    old = [server for server in cluster.running() if server.call("CLUSTER", "MYSHARDID") == shard]
     check("start more servers first" in scale(cluster[0], "--drain", *map(address, old), code=1), "a refusal without spares")
     for server in cluster[2 * size:]:
         server.start()
@@ -94,7 +119,7 @@ def test_all_servers_of_a_shard_are_replaced(replicas):
 
 def test_a_set_loses_its_primary_and_most_of_its_servers():
     data = DataSet(5, 0, config=NO_DELAY).start()
-    equal(data.primary().connect(timeout_s=30).pipeline([["SET", "key", "value"], ["WAIT", 4, 0]]), ["OK", 4], "a confirmed write")
+    equal(data.primary().connect(timeout_s=30).pipeline([["SET", "key", "value"], ["WAIT", 4, 0]]), ["OK", 4], "the replies")
     check("has no shards" in scale(data.primary(), "--shards", 1, code=1), "the reason")
     leaving = [data.primary(), *data.replicas()[:2]]
     scale(leaving[0], "--drain", *map(address, leaving))

@@ -66,6 +66,8 @@ def module_fields(connection: Connection) -> dict[str, str]:
     """Returns INFO swim."""
     fields = connection.fields("INFO", "swim")
     if not fields:
+        if "sentinel_masters" in connection.fields("INFO", "sentinel"):
+            raise Failure("this is a Sentinel port; name the port at which a server answers data commands")
         raise Failure("the server runs without the module valkey-swim")
     return fields
 

@@ -5,9 +5,10 @@ import dataclasses
 import pathlib
 
 from ..errors import Failure
+from ..functions import Library
 from ..progress import Progress, size_text
 from .archive import Manifest, SavedShard, ranges_of
-from .scratch import Library, Program, loaded
+from .scratch import Program, loaded
 from .target import Primary, Target
 
 
@@ -26,7 +27,7 @@ class Contents:
     def add_libraries(self, libraries: list[Library], shard: SavedShard, progress: Progress) -> None:
         """Every shard of the target gets all libraries. Of two that conflict, it gets the first."""
         for library in libraries:
-            rivals = [known for known in self.libraries if known.name == library.name or known.functions & library.functions]
+            rivals = list(filter(library.overlaps, self.libraries))
             if not rivals:
                 self.libraries.append(library)
             elif rivals != [library]:
@@ -61,9 +62,9 @@ def check_emptiness(primary: Primary, contents: Contents) -> None:
     advice = "With --replace, all keys and functions of the target are deleted first"
     if primary.has_keys():
         raise Failure(f"{primary.address} has keys. {advice}")
-    for name, functions in primary.libraries().items():
-        if any(library.name != name and library.functions & functions for library in contents.libraries):
-            raise Failure(f"the function library '{name}' of {primary.address} conflicts with one of the backup. {advice}")
+    for own in primary.libraries():
+        if any(library != own and library.overlaps(own) for library in contents.libraries):
+            raise Failure(f"the function library '{own.name}' of {primary.address} conflicts with one of the backup. {advice}")
 
 
 def check_servers(target: Target, contents: Contents) -> None:

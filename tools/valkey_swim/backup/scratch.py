@@ -11,10 +11,11 @@ import signal
 import subprocess
 import tempfile
 import time
-from typing import Any, Iterator, NamedTuple
+from typing import Iterator
 
 from ..connection import Access, Connection, parse_fields
 from ..errors import ErrorReply, Failure, NoReply
+from ..functions import Library, read_libraries
 from ..progress import Progress
 from .archive import SavedShard
 
@@ -51,22 +52,6 @@ end
 return {page[1], size, name}"""
 
 
-class Library(NamedTuple):
-    name: str
-    code: bytes
-    functions: frozenset[str]
-
-
-def parse_libraries(reply: list[Any]) -> list[Library]:
-    """Converts the reply to FUNCTION LIST WITHCODE on a binary connection."""
-    libraries = []
-    for entry in reply:
-        fields = dict(zip(entry[::2], entry[1::2]))
-        functions = frozenset(function[1].decode().lower() for function in fields[b"functions"])
-        libraries.append(Library(fields[b"library_name"].decode(), fields[b"library_code"], functions))
-    return libraries
-
-
 @dataclasses.dataclass(frozen=True)
 class Program:
     path: str
@@ -90,7 +75,7 @@ class Scratch:
         return {module[1].decode() for module in self._connection.ask("MODULE", "LIST")}
 
     def libraries(self) -> list[Library]:
-        return parse_libraries(self._connection.ask("FUNCTION", "LIST", "WITHCODE"))
+        return read_libraries(self._connection)
 
     def largest_values(self, database: int) -> Iterator[tuple[int, bytes]]:
         """Yields the size and the key of the largest value in each part of the database."""

@@ -8,9 +8,10 @@ import re
 import time
 from typing import NamedTuple
 
-from ..connection import Connection, pairs
+from ..connection import Access, Connection
 from ..directory import TIMEOUT_S, Directory, naming, primaries_with_slots
 from ..errors import ErrorReply, Failure, NoReply
+from ..functions import Library, read_libraries
 from ..topology import slots_in
 
 REPLY_TIMEOUT_S = 120
@@ -40,8 +41,9 @@ def examine(address: str, directory: Directory) -> Server:
 class Primary:
     """It keeps one connection, and never reconnects. A restart or a failover may lose restored keys, so it ends the restore."""
 
-    def __init__(self, address: str, connection: Connection, slots: frozenset[int], has_replicas: bool) -> None:
+    def __init__(self, address: str, access: Access, connection: Connection, slots: frozenset[int], has_replicas: bool) -> None:
         self.address = address
+        self._access = access
         self._slots = slots
         self._has_replicas = has_replicas
         self._connection = connection
@@ -52,11 +54,9 @@ class Primary:
     def has_keys(self) -> bool:
         return any(name.startswith("db") and name[2:].isdecimal() for name in self.info)
 
-    def libraries(self) -> dict[str, set[str]]:
-        """The result maps the names of libraries to those of their functions."""
-        with naming(self.address):
-            libraries = map(pairs, self._connection.ask("FUNCTION", "LIST"))
-        return {library["library_name"]: {function[1].lower() for function in library["functions"]} for library in libraries}
+    def libraries(self) -> list[Library]:
+        with naming(self.address), Connection(self.address, self._access, TIMEOUT_S, binary=True) as connection:
+            return read_libraries(connection)
 
     def size_limits(self) -> dict[str, int]:
         with naming(self.address):
@@ -151,7 +151,7 @@ class Target:
                     raise Failure("it does not serve its slots at the moment; see `valkey-swim status`")
                 if "->-" in connection.ask(directory.command, "NODES"):
                     raise Failure("a slot is moving; wait until that has ended")
-                self.primaries.append(Primary(address, connection, slots, len(shard.members) > 1))
+                self.primaries.append(Primary(address, directory.access, connection, slots, len(shard.members) > 1))
             self.owners |= dict.fromkeys(slots, self.primaries[-1])
             for member in shard.members.values():
                 with contextlib.suppress(NoReply):

@@ -10,15 +10,15 @@ from ..errors import ErrorReply, Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from ..progress import Progress
 from .plan import Plan, Refusal, make_plan, work_left
-from .servers import apply, check_room, check_settings
+from .servers import apply, check_room, check_settings, copy_functions
 from .survey import Survey, take_survey
 
 REFUSED, UNFINISHED = 1, 2
 SHARDS_MAX = 1000
 POLL_S = 1
 DESCRIPTION = """\
-Changes the number of shards, or drains servers so that they can be removed. The cluster keeps serving. Start new servers before or
-while this command runs. Remove drained servers only after it has ended with exit code 0. It can be run again at any time.
+Changes the number of shards, or drains servers so that they can be removed. The cluster keeps serving. Start new servers before
+or while this command runs. Remove drained servers only after it has ended with exit code 0. It can be run again at any time.
 
 With --shards N, the servers whose host names or addresses come first stay, as many as N shards need. All others are drained.
 
@@ -56,6 +56,7 @@ class Scaling:
                 check_room(survey, plan, access)
             self._goal = describe(plan)
             self._progress.say(f"Goal: {self._goal}")
+        copy_functions(survey, plan, access)
         self.has_begun = True
         apply(survey, plan, access)
         has_heard = all(server.is_draining == (server in plan.drained) for server in survey.servers)

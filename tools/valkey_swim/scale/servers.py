@@ -2,20 +2,24 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 from typing import Iterator
 
 from ..connection import Access, Connection
 from ..directory import TIMEOUT_S, naming
+from ..errors import ErrorReply, Failure
+from ..functions import Library, read_libraries
 from ..progress import size_text
 from .plan import Plan, Refusal
 from .survey import Server, Survey, read_settings
 
 USABLE_SHARE = 0.9  # The module moves no slots to a server that would be fuller than this.
+PASSING_ERRORS = ("NOREPLICAS", "UNCONFIRMED", "READONLY", "CLUSTERDOWN", "TRYAGAIN", "BUSY")
 
 
 @contextlib.contextmanager
-def connected(server: Server, access: Access) -> Iterator[Connection]:
-    with naming(server.name), Connection(server.address, access, TIMEOUT_S) as connection:
+def connected(server: Server, access: Access, binary: bool = False) -> Iterator[Connection]:
+    with naming(server.name), Connection(server.address, access, TIMEOUT_S, binary=binary) as connection:
         yield connection
 
 
@@ -50,7 +54,36 @@ def check_room(survey: Survey, plan: Plan, access: Access) -> None:
         room = limit * USABLE_SHARE if takes_slots else limit
         if (takes_slots or server.id not in placed) and needed > room:
             what = "maxmemory" if memory["maxmemory"] else "memory"
-            raise Refusal(f"{server.name} would need {size_text(needed)}, and has room for {size_text(room)}; it needs more {what}")
+            raise Refusal(f"{server.name} would need {size_text(needed)}, and has room for {size_text(room)}; "
+                          f"it needs more {what}")
+
+
+def libraries_of(server: Server, access: Access) -> list[Library]:
+    with connected(server, access, binary=True) as connection:
+        try:
+            return read_libraries(connection)
+        except ErrorReply as error:
+            if "unknown command" in str(error):  # FUNCTION is disabled.
+                return []
+            raise
+
+
+def copy_functions(survey: Survey, plan: Plan, access: Access) -> None:
+    """Functions do not move with slots, so every shard gets the libraries of the others."""
+    owned = {shard.primary: libraries_of(shard.primary, access) for shard in survey.shards if shard.primary}
+    distinct = {library for libraries in owned.values() for library in libraries}
+    rivals = {one for one, other in itertools.permutations(distinct, 2) if one.overlaps(other)}
+    if rivals and plan.shards < len(survey.shards):
+        raise Refusal(f"the shards differ in their function library '{min(rivals).name}'; load the same one on all primaries")
+    for primary, libraries in owned.items():
+        for library in distinct.difference(libraries, rivals):
+            with connected(primary, access) as connection:
+                try:
+                    connection.ask("FUNCTION", "LOAD", library.code)
+                except ErrorReply as error:
+                    if not str(error).startswith(PASSING_ERRORS):
+                        raise
+                    raise Failure(f"it cannot load functions yet: {error}") from error
 
 
 def apply(survey: Survey, plan: Plan, access: Access) -> None:
