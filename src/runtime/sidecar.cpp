@@ -111,7 +111,7 @@ void keep_server(int connection) {
   if (memory->words().plain_size != 0) stand_in(*settings, memory->words().will());
 }
 
-// The lock shows that a socket at this path is left over from a sidecar that has ended.
+// The lock shows that a socket at this path is left over from a sidecar that has ended, unless another program listens there.
 FileDescriptor take_path(const std::string& path) {
   FileDescriptor lock(open((path + ".lock").c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   if (!lock.valid()) return {};
@@ -121,7 +121,9 @@ FileDescriptor take_path(const std::string& path) {
     if (flock(lock.get(), LOCK_EX) != 0) return {};
   }
   struct stat found {};
-  if (lstat(path.c_str(), &found) == 0 && S_ISSOCK(found.st_mode)) unlink(path.c_str());
+  const bool has_other_listener = !connect_locally(path).valid() && errno == EPROTOTYPE;
+  if (!has_other_listener && lstat(path.c_str(), &found) == 0 && S_ISSOCK(found.st_mode))
+    unlink(path.c_str());
   return lock;
 }
 

@@ -329,6 +329,9 @@ def test_bad_paths():
         done = subprocess.run([PROGRAM, *arguments], capture_output=True, text=True, timeout=30)
         check(done.returncode == code and text in done.stdout + done.stderr, str(done))
     equal((folder / "file").read_text(), "precious", "a file in the place of the socket")
+    server = Server(new_folder(), "listens", config={"unixsocket": folder / "clients"}).start()
+    done = subprocess.run([PROGRAM, folder / "clients"], capture_output=True, text=True, timeout=30)
+    check(done.returncode == 1 and "in use" in done.stdout + done.stderr, f"the socket of the server is refused: {done}")
     for path in ("relative", "/" + "x" * 107):
         server = Server(new_folder(), "refuses", config={"swim.sidecar": path}).start(wait=False)
         check(server.wait_exit() != 0 and "absolute path of a socket" in server.log(), f"swim.sidecar {path} is refused")
