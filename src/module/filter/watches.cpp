@@ -21,7 +21,7 @@ void Watches::on_watch(const Call& call, bool is_for_reading, bool module_runs) 
   for (int i = 1; i < call.arguments.count; ++i) {
     Name name{database, call.arguments[i]};
     const WatchedKey watched{call.asking, is_for_reading,
-                             looks_up ? std::optional(exists(name, false)) : std::nullopt};
+                             looks_up ? std::optional(exists(name)) : std::nullopt};
     watch.keys.emplace(std::move(name), watched);
   }
 }
@@ -60,28 +60,26 @@ void Watches::signal(const Name& name) {
   api_.SelectDb(ctx_, 0);
 }
 
-// With `deletes`, a key that has expired is deleted if that is allowed now.
-bool Watches::exists(const Name& name, bool deletes) {
+// It leaves an expired key where it is. On 8.1 and 9.0, the notification of its deletion would select its database for the client.
+bool Watches::exists(const Name& name) {
   Strings key(api_);
   key.add(name.second);
   api_.SelectDb(ctx_, name.first);
-  const bool found =
-      has_key(api_, ctx_, *key.data(), open_key::without_a_trace & ~(deletes ? open_key::no_expire : 0));
+  const bool found = has_key(api_, ctx_, *key.data(), open_key::without_a_trace);
   api_.SelectDb(ctx_, 0);
   return found;
 }
 
-// The server notices that a watched key has expired only at its own EXEC, or when it deletes the key, which it may not do during a
-// pause or as a replica.
+// The server notices that a watched key has expired only at its own EXEC, or when it deletes the key.
 bool Watches::is_intact(const ClientState& client, bool write, Instant now) {
   const Watch* watch = find(client);
   if (watch == nullptr || is_interrupted(client, write, now)) return false;
   for (const auto& [name, watched] : watch->keys) {
-    if (exists(name, true)) continue;
+    if (exists(name)) continue;
     if (watched.existed.value_or(false)) return false;
     // If the key is still stored, it has expired. The server heeds the signal only if that happened after WATCH.
     const KeyLookupScope stored(api_, KeyLookup::approximate);
-    if (!watched.existed && exists(name, false)) signal(name);
+    if (!watched.existed && exists(name)) signal(name);
   }
   return !list_client(api_, ctx_, client.id).watch_has_failed;
 }

@@ -52,7 +52,7 @@ class Watches {
   Watch* find(const ClientState& client);
   bool fail(const ClientState& client, Watch& watch, std::string_view key);
   void signal(const Name& name);
-  bool exists(const Name& name, bool deletes);
+  bool exists(const Name& name);
 
   const Api& api_;
   Ctx* ctx_;
