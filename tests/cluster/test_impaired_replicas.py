@@ -33,6 +33,19 @@ def test_sentinel_failover_passes_over_a_preferred_replica_without_a_link(primar
     equal(good.call("GET", "key"), "later", "the last write")
 
 
+def test_a_replica_retries_early_when_its_new_primary_refuses_it():
+    data = ready_set()
+    primary, (successor, refused) = data.primary(), data.replicas()
+    refused.call("CONFIG", "SET", "masterauth", "wrong")
+    before = len(refused.log())
+    successor.call("SWIM.CLUSTER", "FAILOVER")
+    wait_until(lambda: "REPLICAOF 127.0.0.1:1 enabled" in refused.log()[before:], "an early retry", 60)
+    refused.call("CONFIG", "SET", "masterauth", "")
+    wait_verdict(primary, "ok")
+    equal(refused.replication()["master_port"], str(successor.port), "the primary that it follows")
+    equal(successor.fields("INFO", "stats")["sync_full"], "0", "full syncs")
+
+
 def test_a_replica_that_never_takes_over_is_no_spare_for_confirmed_writes():
     data = ready_set(config={"swim.min-sync-replicas": 1})
     data.replicas()[0].call("CONFIG", "SET", "replica-priority", 0)

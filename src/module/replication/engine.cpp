@@ -19,6 +19,7 @@ namespace {
 // nothing.
 constexpr const char* nobody_host = "127.0.0.1";
 constexpr const char* nobody_port = "1";
+constexpr int early_retries_max = 8;  // There is one at each beat of the server's timer.
 // What the server refuses is told to people, and reports may come much more often.
 constexpr Duration refusal_interval = milliseconds(50);
 
@@ -113,6 +114,22 @@ void Engine::follow(const core::Follow& target) {
   load_syncs_from_disk(target.primary.is_nil());
   if (std::exchange(emptied_, false)) replicate("NO", "ONE");
   if (replicate(target.host, std::to_string(target.port))) replica_ = true;
+  early_retries_ = target.primary.is_nil() ? 0 : early_retries_max;
+}
+
+// A successor refuses PSYNC until it is promoted. The server would retry only once a second, and confirmed writes would wait for it.
+void Engine::retry_link() {
+  if (early_retries_ == 0) return;
+  const int flags = api_.GetContextFlags(ctx_);
+  if (!attached_ || (flags & (context_flag::transferring | context_flag::online)) != 0) early_retries_ = 0;
+  if (early_retries_ == 0 || (flags & context_flag::connecting) == 0) return;
+  --early_retries_;
+  // The flag is also set while a connection is being made.
+  const Reply role(api_, api_.Call(ctx_, "ROLE", ""));
+  if (role.failed() || api_.text(api_.CallReplyArrayElement(role.get(), 3)) != "connect") return;
+  const ReplicationInfo info = read_replication();
+  // The server ignores a REPLICAOF that names its current primary.
+  if (replicate(nobody_host, nobody_port)) replicate(info.primary_host, std::to_string(info.primary_port));
 }
 
 void Engine::promote() {

@@ -52,6 +52,7 @@ class Engine {
   // `belongs_elsewhere`: the dump may be of another cluster, whose primaries have its history.
   void await_role(bool as_primary, bool belongs_elsewhere);
   void follow(const core::Follow& target);
+  void retry_link();
   void promote();
   void detach(std::string_view reason);
   void flush_all();
@@ -109,6 +110,7 @@ class Engine {
   bool loading_ = false;
   std::uint32_t replicas_ = 0;
   bool attached_ = false;
+  int early_retries_ = 0;
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
   core::DataVersion loaded_version_;

@@ -88,7 +88,8 @@ struct KeyInfo {
 namespace context_flag {
 constexpr int script = 1 << 0, multi = 1 << 1, primary = 1 << 2, replica = 1 << 3, read_only = 1 << 4,
               cluster = 1 << 5, append_only = 1 << 6, replicated = 1 << 12, loading = 1 << 13,
-              is_child = 1 << 20, deny_blocking = 1 << 21, resp3 = 1 << 22, server_startup = 1 << 24;
+              connecting = 1 << 15, transferring = 1 << 16, online = 1 << 17, is_child = 1 << 20,
+              deny_blocking = 1 << 21, resp3 = 1 << 22, server_startup = 1 << 24;
 }
 namespace notify {
 constexpr int generic = 1 << 2, string = 1 << 3, list = 1 << 4, set = 1 << 5, hash = 1 << 6, zset = 1 << 7,
@@ -172,6 +173,7 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(unsigned long long, DbSize, (Ctx*))                                                                      \
   X(unsigned long long, GetClientId, (Ctx*))                                                                 \
   X(String*, GetClientUserNameById, (Ctx*, std::uint64_t))                                                   \
+  X(long long, CachedMicroseconds, ())                                                                       \
   X(int, DeauthenticateAndCloseClient, (Ctx*, std::uint64_t))                                                \
   X(int, RedactClientCommandArgument, (Ctx*, int))                                                           \
   X(Ctx*, GetDetachedThreadSafeContext, (Ctx*))                                                              \
