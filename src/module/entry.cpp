@@ -103,6 +103,7 @@ void on_command_result(Ctx*, ServerEvent, std::uint64_t, void* data) {
   if (loaded->host) host().command_ran(*static_cast<const CommandResult*>(data));  // not while it is made
 }
 void on_key(Ctx*, ServerEvent, std::uint64_t what, void* data) {
+  if (what == event::key_expired) host().filter().inner.key_has_expired();
   if (what == event::key_overwritten || !host().routing().policy.counts_keys_by_slot) return;
   const String* name = loaded->api.GetKeyNameFromModuleKey(static_cast<const KeyInfo*>(data)->key);
   host().keyspace().removed(loaded->api.text(name));

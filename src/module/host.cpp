@@ -11,6 +11,7 @@
 #include "module/commands/special_commands.hpp"
 #include "module/config/bind_names.hpp"
 #include "module/filter/command_catalogue.hpp"
+#include "module/loader/client_api.hpp"
 #include "module/server_api/databases.hpp"
 #include "runtime/keeper_log.hpp"
 #include "runtime/randomness.hpp"
@@ -206,7 +207,9 @@ void Host::turn(const void* frame) {
 void Host::after_beat() {
   const Instant now = runtime::instant_now();
   access_.users_changed();  // other modules may change them unseen
+  close_logged_out_clients(api_, ctx_);
   engine_.mark_aof();
+  if (actions_.empty() && !cluster_.somebody_waits()) engine_.retry_link();  // REPLICAOF ends every wait.
   tend_sidecar(now);
   sidecar_.lend_connections();
   const bool idle = engine_.keys() == reported_.keys && now < core_.routing().lease_until;

@@ -48,9 +48,11 @@ class Jobs(Subject):
     ADD = "return redis.call('SADD', KEYS[1], ARGV[1])"
     LOOK = "#!lua\nreturn redis.call('SMEMBERS', KEYS[1])"  # It is declared to write, so that only a primary runs it.
 
-    def __init__(self, slot, has_modules):
+    def __init__(self, slot, deployment):
         super().__init__("lifecycle", slot)
-        self.added, self.draining, self.has_modules = 0, False, has_modules
+        self.added, self.draining, self.has_modules = 0, False, deployment.search == "yes"
+        # A write inside a command that is declared as a read is not confirmed.
+        self.callers = (["ODD.SOON"] + ["ODD.NOW"] * (deployment.confirmed == "no")) * self.has_modules
         self.mailbox = f"{self.key}:mailbox"  # Clients wait for it in another module, and leave.
 
     def abandon_a_wait(self, worker):
@@ -84,7 +86,7 @@ class Jobs(Subject):
             scripted = [["MULTI"], ["EVAL", self.ADD, 1, self.key, self.added], ["EXEC"]]
             aborted = [*scripted[:2], ["NOSUCH"], ["EXEC"]]
             forms = [[add], [add], transaction, [["WATCH", self.key], *transaction], scripted, aborted]
-            self.do(worker, "add", self.added, *worker.rng.choice(forms + [[["ODD.SOON", *add]]] * 3 * self.has_modules))
+            self.do(worker, "add", self.added, *worker.rng.choice(forms + [[[caller, *add]] for caller in self.callers] * 3))
 
     def looks_since(self, moment):
         return [look for look in done(self.operations, "look") if look.sent > moment]
@@ -93,8 +95,8 @@ class Jobs(Subject):
 class Clients:
     """One client for each subject."""
 
-    def __init__(self, has_modules):
-        self.subjects = [Jobs(slot, has_modules) for slot in SLOTS]
+    def __init__(self, deployment):
+        self.subjects = [Jobs(slot, deployment) for slot in SLOTS]
         self.workers = [Worker(slot, [], None, random.Random(slot), "as set") for slot in SLOTS]
         self.crowds = [Crowd([subject], [worker]) for subject, worker in zip(self.subjects, self.workers)]
 
@@ -149,7 +151,7 @@ def is_formed(operator):
 
 class Run:
     def __init__(self, script, version):
-        self.script, self.clients, self.findings, self.events = script, Clients(script.deployment.search == "yes"), [], []
+        self.script, self.clients, self.findings, self.events = script, Clients(script.deployment), [], []
         self.replaced = None, 0  # The last action has replaced this server, at this time.
         self.keys = [subject.key for subject in self.clients.subjects]
         self.operator = Operator(script, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))

@@ -10,6 +10,8 @@ from expect import MODULE, check, check_error, equal, wait_until
 from guest_modules import UNUSUAL, through_loader
 from harness import main
 from resp import RespError, slot_of
+from sets import DataSet
+from test_manual_failover import ask_and_sleep, wait_for_hold
 from test_migrate_slots import hold, migrate, wait_ended, wait_state
 from test_moving_keys import open_slot
 
@@ -187,6 +189,56 @@ def test_a_thread_cannot_write_while_the_primary_hands_over():
     source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of(HERE), slot_of(HERE), "NODE", target.id())
     wait_until(lambda: "failover-granted" in str(source.call("CLUSTER", "GETSLOTMIGRATIONS")), "writes are held")
     check("TRYAGAIN" in str(source.ask("ODD.THREAD", 0, "!", "SET", HERE, 1)), "the write is refused")
+
+
+@only_with_module
+def test_a_read_causes_no_write_during_a_planned_failover_unless_a_key_expires():
+    primary, _, replica = two_shards(f"{UNUSUAL} counts")
+    wait_until(lambda: survives_a_loss(primary), "the shard has its voters", 60)
+    primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    primary.call("SET", "{b}expired", 1, "PX", 1)
+    connections = [ask_and_sleep(replica, 6), wait_for_hold(primary, "{b}held")]
+    refused, *rest = primary.connect().pipeline([["ODD.NOW", "SET", HERE, 1], ["GET", "{b}expired"], ["GET", "{b}events"]])
+    check_error(refused, "TRYAGAIN")
+    equal(rest, [None, "1"], "the expired key, and the count of expiries")
+    for connection in connections:
+        connection.close()
+
+
+def test_a_module_cannot_write_at_a_replica_when_a_client_leaves():
+    cluster = Cluster(2)
+    primary, replica = cluster
+    replica.config["loadmodule"] = f"{UNUSUAL} leaves"
+    cluster.start().create_small([primary], [(replica, primary)])
+    for _ in range(5):
+        client = replica.connect()
+        name = client.call("CLIENT", "ID")
+        client.close()
+        wait_until(lambda: not replica.call("CLIENT", "LIST", "ID", name), "the client has left", every_s=0.05)
+    equal(replica.call("DBSIZE"), 0, "keys at the replica")
+
+
+@only_with_module
+def test_a_transaction_stays_in_its_database_if_a_watched_key_has_expired_in_another():
+    primary = DataSet(config={"loadmodule": f"{UNUSUAL} counts", "swim.min-sync-replicas": 1}).start().primary()
+    primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+    client = primary.connect(timeout_s=30)
+    client.call("SELECT", 1)
+    wait_until(lambda: client.call("SET", "lock", 1, "PX", 1), "a confirmed write")
+    primary.call("DEBUG", "SLEEP", 0.01)
+    equal(client.pipeline([["WATCH", "lock"], ["SELECT", 2], ["MULTI"], ["SET", "key", 1], ["EXEC"]])[-1], ["OK"], "EXEC")
+    equal(primary.connect().pipeline([["SELECT", 2], ["GET", "key"]]), ["OK", "1"], "the value in database 2")
+
+
+@only_with_module
+@with_and_without_loader
+def test_a_confirmed_command_can_log_its_client_out(line):
+    first, _, _ = two_shards(line, {"swim.min-sync-replicas": 1})
+    wait_until(lambda: first.call("SET", HERE, 1), "a confirmed write")
+    client = first.connect(timeout_s=30)
+    with pytest.raises(ConnectionError):
+        client.call("ODD.LOGOUT", HERE)
+        client.call("PING")
 
 
 def test_a_call_of_publish_reaches_all_nodes_even_during_a_pause():

@@ -178,7 +178,7 @@ void Filter::translate_slot_flush(std::uint64_t id, const Arguments& arguments) 
 // The connection to the primary, whose commands a replica obeys, and what they call. A call's own client is in no list.
 bool Filter::is_stream(std::uint64_t id) {
   ClientInfo info;
-  if (id == stream_) return true;
+  if (id == stream_) return id != 0;
   if (clients_.find(id) || api.GetClientInfoById(&info, id) != api_ok) return false;
   stream_ = id;
   return true;

@@ -137,6 +137,7 @@ class Filter {
       "a connection with subscriptions cannot wait for replicas: use another one";
   void forget(std::uint64_t client) {
     if (ClientState* state = clients_.find(client)) drop_order_word(*state);
+    if (inner.client() == client) inner.outermost(0, false, false);  // It could be taken for the primary.
     subscribers.forget(client);
     tracking.forget(client);
     watches.forget(client);

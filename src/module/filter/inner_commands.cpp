@@ -72,8 +72,8 @@ void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
   if (command.write &&
       (situation_.native_replica
            ? !user_script_runs() || (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0
-           : outer().let_through == Instant{} &&
-                 (table_.writes_held || !core::leads_set(table_, runtime::instant_now()))))
+           : (table_.writes_held && !follows_expiry()) ||
+                 (outer().let_through == Instant{} && !core::leads_set(table_, runtime::instant_now()))))
     error = router_.refusal_in_set(true).text;
   if (!error.empty()) refuse(arguments, error);
 }
@@ -131,8 +131,9 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   const Instant at = outermost.let_through == Instant{} ? runtime::instant_now() : outermost.let_through;
   if (situation_.exporting) router_.note_silent(*actual, arguments, query.slot);
   const Decision decision = router_.decide(query, *actual, arguments, at);
-  // A write from a timer or a thread of another module could come after the successor has caught up.
-  if (decision == Decision::hold && actual->write && outermost.let_through == Instant{})
+  // A write of another module could come after the successor has caught up. Reads are not held, and may cause such a write.
+  if (decision == Decision::hold && actual->write && (table_.writes_held || !user_script_runs()) &&
+      !follows_expiry())
     return error(Router::held_text);
   // What holds a script's writes waits for its end before it counts on them; a fenced slot is the exception.
   const bool passes =

@@ -50,6 +50,8 @@ class InnerCommands {
   std::uint64_t running_client() const { return outer().let_through != Instant{} ? outer().client : 0; }
   // Else nobody's command is the primary's, or a call of another module.
   bool user_script_runs() const;
+  // Keys expire even while writes are held. What a module writes in response is replicated with the deletion, or lost with it.
+  void key_has_expired() { expired_at_us_ = api_.CachedMicroseconds(); }
   // What other modules do now is part of no command.
   void no_command_runs() {
     script_passed_ = false;
@@ -65,6 +67,8 @@ class InnerCommands {
   const Outermost& outer() const { return user_script_runs() ? of_script_ : current_; }
   void in_set(const Command& command, const Arguments& arguments);
   bool is_paused(const Command& command, const Arguments& arguments) const;
+  // The server keeps its cached time for all commands that it replicates as one transaction.
+  bool follows_expiry() const { return api_.CachedMicroseconds() == expired_at_us_; }
   bool is_of_script() const;
   bool user_may(const Arguments& arguments);
   std::string error_text(const Command& command, core::Slot slot) const;
@@ -81,6 +85,7 @@ class InnerCommands {
   Outermost of_script_;  // Commands of other clients come by while a script is slow.
   bool script_passed_ = false, single_slot_ = false;
   std::int32_t slot_ = ClientState::no_slot;
+  long long expired_at_us_ = 0;
   std::vector<String*> words_;  // reused
 };
 

@@ -3,6 +3,8 @@
 #include <atomic>
 #include <map>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include "module/loader/guests.hpp"
 
@@ -13,6 +15,7 @@ namespace {
 std::atomic<bool> is_in_transaction = false;  // Threads ask for their context's flags too.
 std::map<std::uint64_t, User*> module_users;  // by client
 Ctx* served_context = nullptr;
+std::vector<std::uint64_t> logged_out_clients;
 
 const Api& server() { return guests().api; }
 
@@ -37,7 +40,23 @@ int authenticate_client(Ctx* ctx, User* user, void* on_change, void* data, std::
   return status;
 }
 
+int log_out(Ctx* ctx, std::uint64_t id) {
+  if (served_client() != nullptr && served_client()->id == id) logged_out_clients.push_back(id);
+  return server().DeauthenticateAndCloseClient(ctx, id);
+}
+
+int free_user(User* user) {
+  if (served_client() != nullptr && module_user_of(served_client()->id) == user)
+    logged_out_clients.push_back(served_client()->id);
+  return server().FreeModuleUser(user);
+}
+
 }  // namespace
+
+void close_logged_out_clients(const Api& api, Ctx* ctx) {
+  for (const std::uint64_t id : std::exchange(logged_out_clients, {}))
+    api.DeauthenticateAndCloseClient(ctx, id);
+}
 
 const ClientInfo* served_client() {
   return guests().host != nullptr && std::this_thread::get_id() == guests().main_thread
@@ -89,7 +108,9 @@ Substitutes client_functions() {
                                    {"GetClientId", client_id},
                                    {"GetClientInfoById", client_info},
                                    {"AuthenticateClientWithACLUser", authenticate_as_acl_user},
-                                   {"AuthenticateClientWithUser", authenticate_client}};
+                                   {"AuthenticateClientWithUser", authenticate_client},
+                                   {"DeauthenticateAndCloseClient", log_out},
+                                   {"FreeModuleUser", free_user}};
   return all;
 }
 

@@ -26,6 +26,7 @@ using Receiver = void (*)(Ctx*, const char*, std::uint8_t, const unsigned char*,
   X(int, CreateCommand, (Ctx*, const char*, CommandFunction, const char*, int, int, int))                    \
   X(int, UpdateRuntimeArgs, (Ctx*, String**, int))                                                           \
   X(int, GetContextFlags, (Ctx*))                                                                            \
+  X(int, DeauthenticateAndCloseClient, (Ctx*, std::uint64_t))                                                \
   X(unsigned long long, GetClientId, (Ctx*))                                                                 \
   X(int, GetClientInfoById, (void*, std::uint64_t))                                                          \
   X(const char*, StringPtrLen, (const String*, std::size_t*))                                                \

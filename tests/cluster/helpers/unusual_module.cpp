@@ -1,10 +1,11 @@
 // A module for tests only, which uses the parts of the module API that act outside of a client's command.
 //
-//   loadmodule unusual_module.so [prefix|guard|delay|ranges|counts]
+//   loadmodule unusual_module.so [prefix|guard|delay|ranges|counts|leaves]
 //                                "prefix": a command filter puts "{b}" before the key of SET and GET
 //                                "guard": AUTH is refused, even with the right password
 //                                "delay": the reply to a command that deletes a key comes late, as with valkey-search
 //                                "counts": each expiry and each change of a stream increments the key {b}events
+//                                "leaves": each disconnection of a client increments that key
 //   ODD.FLAGS key                a write that replies with the flags of its context
 //   ODD.WHO key                  a write that replies with the id of its client, if it can look that client up
 //   ODD.TRY key                  calls SET, and replies whether the call has returned anything
@@ -16,6 +17,8 @@
 //   ODD.POP key                  waits for an element of a list, and is not declared as blocking
 //   ODD.BPOP key                 the same, but it is declared as blocking
 //   ODD.SOON command key word... blocks for a few milliseconds, and calls the command only when it replies
+//   ODD.NOW command key word...  is declared as a read, and calls the command at once
+//   ODD.LOGOUT key               a write that closes its own client
 //   ODD.LEFT                     how many clients have disconnected from ODD.SETLATE, ODD.POP or ODD.BPOP
 //   ODD.AVOIDS                   the result of AvoidReplicaTraffic
 //   ODD.SPAWN                    lists the descriptors of a program that it starts by system() in the file "descriptors"
@@ -121,17 +124,28 @@ int pop(Ctx* ctx, String** words, int) {
 
 void unblock(Ctx*, void* client) { ValkeyModule_UnblockClient(static_cast<BlockedClient*>(client), nullptr); }
 
+int call_with_key(Ctx* ctx, String** words, int count) {
+  const auto rest = static_cast<std::size_t>(count - 2);
+  CallReply* result = ValkeyModule_Call(ctx, text_of(words[1]).c_str(), "!v", words + 2, rest);
+  if (result == nullptr) return ValkeyModule_ReplyWithError(ctx, "TRYAGAIN the call was refused");
+  ValkeyModule_ReplyWithCallReply(ctx, result);
+  ValkeyModule_FreeCallReply(result);
+  return 0;
+}
+
+int log_out(Ctx* ctx, String**, int) {
+  return ValkeyModule_ReplyWithLongLong(
+      ctx, ValkeyModule_DeauthenticateAndCloseClient(ctx, ValkeyModule_GetClientId(ctx)));
+}
+
+void count_disconnection(Ctx* ctx, ServerEvent, std::uint64_t what, void*) {
+  constexpr std::uint64_t disconnected = 1;
+  if (what == disconnected) count_event(ctx, 0, nullptr, nullptr);
+}
+
 int call_soon(Ctx* ctx, String**, int) {
-  const auto reply = [](Ctx* later, String** words, int count) {
-    const auto rest = static_cast<std::size_t>(count - 2);
-    CallReply* result = ValkeyModule_Call(later, text_of(words[1]).c_str(), "!v", words + 2, rest);
-    if (result == nullptr) return ValkeyModule_ReplyWithError(later, "TRYAGAIN the call was refused");
-    ValkeyModule_ReplyWithCallReply(later, result);
-    ValkeyModule_FreeCallReply(result);
-    return 0;
-  };
   constexpr long long delay_ms = 10;
-  if (BlockedClient* client = ValkeyModule_BlockClient(ctx, reply, nullptr, nullptr, 0))
+  if (BlockedClient* client = ValkeyModule_BlockClient(ctx, call_with_key, nullptr, nullptr, 0))
     ValkeyModule_CreateTimer(ctx, delay_ms, unblock, client);
   return 0;
 }
@@ -240,7 +254,8 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   if (mode == "prefix") ValkeyModule_RegisterCommandFilter(ctx, add_prefix, 0);
   if (mode == "guard") ValkeyModule_RegisterAuthCallback(ctx, refuse_login);
   constexpr int generic_changes = 1 << 2, string_changes = 1 << 3;
-  constexpr ServerEvent role_event{0, 1};
+  constexpr ServerEvent role_event{0, 1}, client_event{4, 1};
+  if (mode == "leaves") ValkeyModule_SubscribeToServerEvent(ctx, client_event, count_disconnection);
   if (mode == "delay") ValkeyModule_SubscribeToKeyspaceEvents(ctx, generic_changes, delay_reply);
   ValkeyModule_SubscribeToServerEvent(ctx, role_event,
                                       [](Ctx* own, ServerEvent, std::uint64_t, void*) { count_ranges(own); });
@@ -255,6 +270,8 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   ValkeyModule_CreateCommand(ctx, "odd.pop", pop, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.bpop", pop, "write blocking", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.soon", call_soon, "write", 2, 2, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.now", call_with_key, "readonly", 2, 2, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.logout", log_out, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.flags", tell_flags, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.setlate", set_late, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.yield", yield_and_set, "write", 1, 1, 1);
