@@ -1,4 +1,5 @@
-# Three primaries with a replica each, as six pods. The Helm chart offers more (docs/kubernetes.md). In this folder:
+# Three primaries with a replica each, as six pods, for Kubernetes 1.29 or newer. The Helm chart offers more
+# (docs/kubernetes.md). In this folder:
 #
 #   openssl rand -hex 32 > cluster-secret
 #   openssl rand -hex 32 | tr -d '\n' > password
@@ -73,6 +74,7 @@ spec:
   template:
     metadata:
       labels: {app: valkey}
+      annotations: {kubectl.kubernetes.io/default-container: valkey}
     spec:
       # The first process of a namespace is deaf to fatal signals of its own: the server is not the first one here.
       shareProcessNamespace: true
@@ -95,6 +97,22 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {app: valkey}
+      initContainers:
+        # This sidecar outlives the server's container. It reports the server's death at once, and votes in its place.
+        - name: keeper
+          image: valkey-swim:9.1
+          restartPolicy: Always
+          command: [valkey-swim-keeper, /run/valkey-swim/keeper.sock]
+          resources:
+            requests: {cpu: 10m, memory: 16Mi}
+            limits: {memory: 64Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: keeper, mountPath: /run/valkey-swim}
       containers:
         - name: valkey
           image: valkey-swim:9.1
@@ -103,7 +121,7 @@ spec:
             - sh
             - -c
             - >-
-              exec valkey-server /etc/valkey/valkey.conf
+              exec valkey-server /etc/valkey/valkey.conf --swim.sidecar /run/valkey-swim/keeper.sock
               --cluster-announce-hostname "$POD_NAME.valkey.$NAMESPACE.svc" --cluster-announce-human-nodename "$POD_NAME"
               --availability-zone "$NODE_NAME" --requirepass "$REDISCLI_AUTH" --primaryauth "$REDISCLI_AUTH"
           # The limit is twice the maxmemory of valkey.conf, because syncs and rewrites fork the server.
@@ -148,7 +166,10 @@ spec:
             - {name: data, mountPath: /data}
             - {name: conf, mountPath: /etc/valkey}
             - {name: secret, mountPath: /etc/swim}
+            - {name: keeper, mountPath: /run/valkey-swim}
       volumes:
+        - name: keeper
+          emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: conf
           configMap: {name: valkey-conf}
         - name: secret

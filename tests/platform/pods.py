@@ -35,6 +35,12 @@ class Pods(Deployment):
     def status_script(self):
         return f"kubectl -n {self.namespace} exec valkey-0 -c valkey -- {self.cli} SWIM.STATUS JSON"
 
+    def info_script(self, pod):
+        return f"kubectl -n {self.namespace} exec {pod} -c valkey -- {self.cli} INFO swim"
+
+    def keeper_log(self, pod):
+        return self.kubectl(f"logs {pod} -c keeper")
+
     def secret(self, key):
         return base64.b64decode(self.get("secret/valkey-secret")["data"][key]).decode()
 

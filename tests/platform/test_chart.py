@@ -14,10 +14,12 @@ SLOW_SYNCS = {"extraConfig": "rdb-key-save-delay 20000"}
 def survive_faults(pods, writers, shards, replicas):
     """A container is killed, a pod is evicted, and all pods are upgraded. The generated secrets stay the same."""
     secrets = pods.get("secret/valkey-secret")["data"]
-    for fault in (pods.kill_container, pods.evict):
-        fault(pods.primary())
-        pods.wait_whole(shards, replicas)
-        writers.survive(fault.__name__)
+    pods.kill_primary_beside_its_sidecar()
+    pods.wait_whole(shards, replicas)
+    writers.survive("a killed container")
+    pods.evict(pods.primary())
+    pods.wait_whole(shards, replicas)
+    writers.survive("an eviction")
     before = pods.identities()
     pods.upgrade(SLOW_SYNCS)
     pods.wait_whole(shards, replicas)

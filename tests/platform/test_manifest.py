@@ -15,7 +15,7 @@ def test_install_kill_and_scale(pods):
     pods.wait_whole(3, 1)
     pods.wait_for_metrics(pods.metrics_host, 6)
     with writing(pods.machine, f"{pods.host}:6379", password=pods.secret("password")) as writers:
-        pods.kill_container(pods.primary())
+        pods.kill_primary_beside_its_sidecar()
         pods.wait_whole(3, 1)
         writers.survive("a killed container")
         for commands, shards in ((GROW, 5), (SHRINK, 3)):
