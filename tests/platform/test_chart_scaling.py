@@ -50,10 +50,11 @@ def test_replicas_of_a_set(pods):
 
 
 def test_no_pod_is_removed_if_the_data_does_not_fit(pods):
-    pods.install({"replicas": 1, "maxmemory": "32mb", "scaling": {"patienceSeconds": 60}})
+    """A third of the ballast fits into a server, and half of it does not."""
+    pods.install({"replicas": 1, "maxmemory": "32mb", "extraConfig": "repl-backlog-size 1mb"})
     pods.wait_whole(3, 1)
     before = pods.identities()
-    with writing(pods.machine, f"{pods.host}:6379", "--ballast", "900", password=pods.secret("password")):
+    with writing(pods.machine, f"{pods.host}:6379", "--ballast", "1100", password=pods.secret("password")):
         upgrade = pods.machine.attempt(f"helm -n {pods.namespace} upgrade valkey {CHART} --reuse-values --set shards=2")
         check("pre-upgrade hooks failed" in upgrade.stderr, f"the upgrade fails: {upgrade.stdout}{upgrade.stderr}")
         log = pods.kubectl("logs job/valkey-shrink")
