@@ -119,6 +119,8 @@ def test_flushall_of_the_target_ends_the_migration():
         fill(source, slot, size=2_000)
         target.call("SET", f"own{{{tag_of(others[0])}}}", "1")
         name = migrate_a_part(source, target, slot)
+        if not target.native:
+            check("being imported" in str(target.ask("CLUSTER", "FLUSHSLOT", slot)), "FLUSHSLOT is refused")
         equal(target.call("FLUSHALL"), "OK", "FLUSHALL at the target")
         check("Data was flushed" in wait_ended(target, name, "failed")["message"], "the target says why")
         wait_ended(source, name, "failed")

@@ -47,6 +47,11 @@ void flush_slot(Components& c, const Invocation& call) {
   if (c.local.is_replica_role()) return refuse("READONLY You can't write against a read only replica.");
   if (!c.local.primary_here) return refuse("CLUSTERDOWN The cluster is down");
   if (c.local.counts.keys[*slot] == 0) return c.out.reply(call.ticket, Reply::ok());
+  const auto brings_slot = [&](const auto& entry) {
+    return entry.second.value.stage == ImportStage::taking && entry.second.value.slots[*slot];
+  };
+  if (std::ranges::any_of(c.local.log.imports(), brings_slot))
+    return refuse("ERR The slot is being imported. Run CLUSTER CANCELSLOTMIGRATIONS at its owner first");
   leave_to_engine(c, {call.ticket, *slot, -1});
 }
 
