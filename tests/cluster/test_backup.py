@@ -83,6 +83,22 @@ def test_writes_during_the_transfer_are_included():
     equal(digests([target]), digests(source), "the keys")
 
 
+def test_a_slot_that_loses_its_owner_fails_a_backup_and_a_restore():
+    first, second = source = shards(2, {"cluster-require-full-coverage": "no"})
+    second.call("MSET", *(word for number in range(1000) for word in (f"{{a}}{number}", 1)))
+    complete = back_up(first)
+    second.call("CONFIG", "SET", "rdb-key-save-delay", 200_000)
+    with subprocess.Popen(command_line("backup", first, new_folder(), "--patience", 5), stderr=subprocess.PIPE, text=True) as tool:
+        wait_until(lambda: second.fields("INFO", "persistence")["rdb_bgsave_in_progress"] == "1", "the transfer has begun")
+        first.call("CLUSTER", "DELSLOTS", 0)
+        expect_failure(run("restore", second, complete, "--replace"), REFUSED, "slot")
+        wait_until(lambda: all(s.cluster_info()["cluster_slots_assigned"] == "16383" for s in source), "all know of it", 60)
+        second.call("CONFIG", "SET", "rdb-key-save-delay", 0)
+        second.call("CLIENT", "KILL", "TYPE", "replica")
+        check("slot 0 has lost its owner" in tool.communicate()[1], "the reason")
+    equal((tool.returncode, second.call("DBSIZE")), (1, 1000), "the exit code, and the keys")
+
+
 def test_the_keys_of_a_slot_that_moves_key_by_key_are_taken_from_both_sides():
     source, newcomer, replica = cluster = Cluster(3, config=NO_DELAY).start()
     cluster.create_small([source], [(replica, newcomer)])

@@ -11,6 +11,7 @@ import time
 from ..directory import Directory, primaries_with_slots
 from ..errors import ErrorReply, Failure
 from ..progress import Progress, size_text
+from ..topology import slots_in
 from .archive import CHECKSUMS, MANIFEST, Manifest, SavedShard, seal
 from .cut import Cut, MissingTargets, take_cut
 from .stream import Stream
@@ -30,6 +31,7 @@ class Backup:
         self._progress = progress
         self._streams: dict[str, Stream] = {}
         self._targets: set[str] = set()  # Slots are moving to the nodes with these ids.
+        self._slots: frozenset[int] = frozenset()  # These have had an owner since the backup began.
         self._numbers = itertools.count(1)
         self._lost_transfers: collections.Counter[str] = collections.Counter()  # by address
         self._deadline = time.monotonic() + patience_s
@@ -55,6 +57,8 @@ class Backup:
                 self._follow_primaries()
                 self._wait_for_dumps()
                 cut = take_cut(list(self._streams), self._directory)
+                if lost := self._slots.difference(*(position.slots for position in cut.positions.values())):
+                    raise Failure(f"slot {min(lost)} has lost its owner during the backup")
                 moment = datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="seconds")
                 self._wait_for_writes(cut)
                 return cut, moment
@@ -75,6 +79,7 @@ class Backup:
         """Only a shard whose primary has changed is transferred again."""
         shards = self._directory.shards()
         wanted = set(primaries_with_slots(shards))
+        self._slots |= slots_in(span for shard in shards for span in shard.slot_ranges)
         wanted |= {shard.primary for shard in shards if shard.primary and not self._targets.isdisjoint(shard.members)}
         for address, stream in list(self._streams.items()):
             if stream.error or address not in wanted:

@@ -12,7 +12,7 @@ from ..connection import Access, Connection
 from ..directory import TIMEOUT_S, Directory, naming, primaries_with_slots
 from ..errors import ErrorReply, Failure, NoReply
 from ..functions import Library, read_libraries
-from ..topology import slots_in
+from ..topology import parse_nodes, slots_in
 
 REPLY_TIMEOUT_S = 120
 FLUSHES = [["FLUSHALL", "ASYNC"], ["FUNCTION", "FLUSH"]]  # A long synchronous flush would cause a failover.
@@ -149,8 +149,11 @@ class Target:
                 fields = connection.fields(directory.command, "INFO")
                 if fields["cluster_state"] != "ok" or fields["swim_primary_here"] != "1":
                     raise Failure("it does not serve its slots at the moment; see `valkey-swim status`")
-                if "->-" in connection.ask(directory.command, "NODES"):
+                nodes = connection.ask(directory.command, "NODES")
+                if "->-" in nodes:
                     raise Failure("a slot is moving; wait until that has ended")
+                if slots_in(next(node for node in parse_nodes(nodes) if "myself" in node.flags).slot_ranges) != slots:
+                    raise Failure("the servers do not agree on which slots it owns")
                 self.primaries.append(Primary(address, directory.access, connection, slots, len(shard.members) > 1))
             self.owners |= dict.fromkeys(slots, self.primaries[-1])
             for member in shard.members.values():
