@@ -64,6 +64,12 @@ std::string InnerCommands::error_text(const Command& command, core::Slot slot) c
   return shortened ? foreign_key : "ERR Script attempted to access a non local key in a cluster node";
 }
 
+// The lease is judged as of the outermost command's start: refusing the second half would leave it half done, and what runs late is
+// fenced before it leaves this process.
+Instant InnerCommands::lease_time() const {
+  return outer().let_through == Instant{} ? runtime::instant_now() : outer().let_through;
+}
+
 // Nobody writes where this server is no primary. A replica's scripts hear that from the server.
 void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
   std::string error;
@@ -72,15 +78,12 @@ void InnerCommands::in_set(const Command& command, const Arguments& arguments) {
   if (command.write &&
       (situation_.native_replica
            ? !user_script_runs() || (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0
-           : (table_.writes_held && !follows_expiry()) ||
-                 (outer().let_through == Instant{} && !core::leads_set(table_, runtime::instant_now()))))
+           : (table_.writes_held && !follows_expiry()) || !core::leads_set(table_, lease_time())))
     error = router_.refusal_in_set(true).text;
   if (!error.empty()) refuse(arguments, error);
 }
 
-// The server lets another module call what its user may not. The lease is judged as of the outermost command's
-// start: refusing the second half would leave it half done, and what runs late is fenced before it leaves this
-// process.
+// The server lets another module call what its user may not.
 void InnerCommands::on_command(const Command& command, const Arguments& arguments) {
   const Command* actual = &command;
   if (command.container && arguments.count > 1) actual = commands_.find(arguments[0], arguments[1]);
@@ -128,9 +131,8 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   query.asking = outermost.asking;
   // A module may call for a READONLY client long after its command, when it replies.
   query.readonly_client = outermost.readonly || !is_of_script();
-  const Instant at = outermost.let_through == Instant{} ? runtime::instant_now() : outermost.let_through;
   if (situation_.exporting) router_.note_silent(*actual, arguments, query.slot);
-  const Decision decision = router_.decide(query, *actual, arguments, at);
+  const Decision decision = router_.decide(query, *actual, arguments, lease_time());
   // A write of another module could come after the successor has caught up. Reads are not held, and may cause such a write.
   if (decision == Decision::hold && actual->write && (table_.writes_held || !user_script_runs()) &&
       !follows_expiry())

@@ -65,6 +65,7 @@ class InnerCommands {
     Instant let_through{};
   };
   const Outermost& outer() const { return user_script_runs() ? of_script_ : current_; }
+  Instant lease_time() const;
   void in_set(const Command& command, const Arguments& arguments);
   bool is_paused(const Command& command, const Arguments& arguments) const;
   // The server keeps its cached time for all commands that it replicates as one transaction.
