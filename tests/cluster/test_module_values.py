@@ -16,7 +16,7 @@ KEY = "{b}value"
 
 def start(*lines):
     """The first server has the key, and the third replicates the second."""
-    source, target, replica = cluster = Cluster(3, config={"swim.migratable-modules": "typed"})
+    source, target, replica = cluster = Cluster(3, config={"swim.migratable-modules": "typed", "enable-module-command": "yes"})
     for server, line in zip(cluster, lines):
         server.modules = [line] if line else []
     cluster.start().create_small([source, target], [(replica, target)])
@@ -73,13 +73,18 @@ def test_a_write_is_not_confirmed_by_a_replica_that_lacks_its_module():
 @pytest.mark.parametrize("write", [["DOC.NEW", "{a}value"], ["EVAL", "return redis.call('DOC.NEW', KEYS[1])", 1, "{a}value"]],
                          ids=["command", "script"])
 def test_wait_does_not_count_a_replica_that_has_skipped_a_write(write):
-    _, primary, _ = start(TYPED, TYPED, None)
+    _, primary, replica = start(TYPED, TYPED, None)
     wait_until(lambda: "'typed' is not loaded" in str(primary.call("SWIM.STATUS")), "the primary knows")
     client = primary.connect(timeout_s=30)
     equal(client.pipeline([["SET", "{a}first", 1], ["WAIT", 1, 0]]), ["OK", 1], "a write of a built-in type")
     client.call(*write)
     for wait in ["WAIT", 1, 0], ["WAITAOF", 0, 1, 0], ["WAIT", 1, 0]:
         check_error(client.ask(*wait), "NOREPLICAS the module 'typed' is not loaded on the replica")
+    replica.call("MODULE", "LOAD", *str(TYPED).split())
+    wait_until(lambda: "needs a full sync" in str(client.ask("WAIT", 1, 1)), "the module alone is not enough")
+    primary.call("DEBUG", "CHANGE-REPL-ID")
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+    wait_until(lambda: client.ask("WAIT", 1, 100) == 1, "the replica counts after a full sync", 60)
 
 
 def test_a_script_that_waits_for_replicas_does_not_restore_such_a_value():

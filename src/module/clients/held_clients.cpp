@@ -61,7 +61,7 @@ bool HeldClients::runs_detached(Held& held) {
   const int count = static_cast<int>(words.size());
   const Command* command = run_as_.find(words.data(), count);
   const Arguments arguments{api_, nullptr, count, words.data()};
-  return state && command && (command->script || Filter::needs_to_touch(*state, *command)) &&
+  return state && command && (command->script || filter_.needs_to_touch(*state, *command)) &&
          filter_.router.judge({arguments, *command, *state, held.asking}).decision == core::Decision::serve;
 }
 

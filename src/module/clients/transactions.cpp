@@ -234,7 +234,7 @@ bool Transactions::runs_detached(std::uint64_t id) {
   if (client == nullptr || client->aborted) return false;
   const CommandQueue& queue = filter_.queues.of(id);
   const auto touches = [&](const auto& entry) {
-    return entry.command != nullptr && Filter::needs_to_touch(*client, *entry.command);
+    return entry.command != nullptr && filter_.needs_to_touch(*client, *entry.command);
   };
   return (queue.runs_long || (client->no_touch && std::ranges::any_of(queue.commands, touches))) &&
          decide(*client) == core::Decision::serve;

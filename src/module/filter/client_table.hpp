@@ -67,7 +67,8 @@ struct ClientState {
   // The server runs its current command. If that writes, the reply is held for confirmation.
   enum class Reply : std::uint8_t { is_free, awaits_write, is_held };
   Reply reply = Reply::is_free;
-  bool has_skipped_write = false;  // It has written with a module that a replica lacked.
+  // It has written with a module that a replica lacked, and this is the number of the next full sync. Otherwise it is zero.
+  std::uint32_t skipped_until_sync = 0;
   bool sent_script_since_multi = false;
   bool watching = false;
   bool transaction_asking = false;  // ASKING before MULTI holds for the whole transaction.

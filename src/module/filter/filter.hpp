@@ -104,8 +104,9 @@ class Filter {
   // Replies with an error if a replica lacks the module that the client has written with.
   bool refuses_to_count_replicas(const Call& call);
   // Valkey 8.0 exempts TOUCH from NO-TOUCH only if it is the client's own command. So this module has to run it without a client.
-  static bool needs_to_touch(const ClientState& client, const Command& command) {
-    return client.no_touch && command.name == "touch";
+  bool needs_to_touch(const ClientState& client, const Command& command) const {
+    constexpr int first_that_exempts_calls = 0x00080100;  // 8.1
+    return client.no_touch && command.name == "touch" && api.GetServerVersion() < first_that_exempts_calls;
   }
   // For a command that runs without passing the filter on its own. It may change what is cached about functions or users, or write
   // without a notification.

@@ -3,8 +3,15 @@
 
 #include "module/filter/filter.hpp"
 #include "module/keyspace/module_values.hpp"
+#include "module/server_api/info_number.hpp"
 
 namespace vswim::module {
+
+namespace {
+std::uint32_t full_syncs(const Api& api, Ctx* ctx) {
+  return static_cast<std::uint32_t>(info_number(api, ctx, "stats", "sync_full"));
+}
+}  // namespace
 
 // It may log the client in as another user, and it may block without being declared so.
 void Filter::on_command_of_module(const Call& call) {
@@ -20,7 +27,8 @@ void Filter::on_command_of_module(const Call& call) {
 void Filter::note_write_of_module(const Command& command, const Arguments& arguments, ClientState* client) {
   const Command* part = command.container ? router.subcommand(command, arguments) : &command;
   if (part == nullptr || !part->of_module || !part->write) return;
-  if (client != nullptr && !why_unconfirmable(*part, arguments).empty()) client->has_skipped_write = true;
+  if (client != nullptr && !why_unconfirmable(*part, arguments).empty())
+    client->skipped_until_sync = full_syncs(api, ctx) + 1;
   for (const String* key : router.keys_of(*part, arguments)) hooks.may_change(core::key_slot(api.text(key)));
 }
 
@@ -39,11 +47,17 @@ std::string Filter::why_unconfirmable(const Command& command, const Arguments& a
 
 // An error inside a transaction would discard it, although WAIT does not wait there.
 bool Filter::refuses_to_count_replicas(const Call& call) {
-  if (!call.client.has_skipped_write || call.client.in_transaction || situation.native_replica) return false;
-  const std::string missing = hooks.missing_at_replica(std::nullopt);
-  call.client.has_skipped_write = !missing.empty();
-  if (!missing.empty()) replacement.fail(call, "NOREPLICAS " + missing);
-  return !missing.empty();
+  ClientState& client = call.client;
+  if (client.skipped_until_sync == 0 || client.in_transaction || situation.native_replica) return false;
+  std::string reason = hooks.missing_at_replica(std::nullopt);
+  if (reason.empty() && full_syncs(api, ctx) + 1 == client.skipped_until_sync)
+    reason = "a replica has skipped a write of this connection, and needs a full sync";
+  if (reason.empty()) {
+    client.skipped_until_sync = 0;
+    return false;
+  }
+  replacement.fail(call, "NOREPLICAS " + reason);
+  return true;
 }
 
 bool Filter::refuses_unconfirmable(const Command& command, const Arguments& arguments) {
