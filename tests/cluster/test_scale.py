@@ -57,6 +57,7 @@ def test_two_shards_come_go_and_come_back(confirming_replicas):
         server.start()
     scale(cluster[0], "--shards", 4)
     check_served(cluster, keys, 4)
+    cluster.save()
     check("drained: valkey-10, valkey-11, valkey-12, valkey-13" in scale(cluster[-1], "--shards", 2), "the last ones are drained")
     equal([server.call("DBSIZE") for server in extra], [0] * 4, "keys on the drained servers")
     cluster.kill(extra)
@@ -92,6 +93,15 @@ def test_a_new_shard_gets_the_functions_and_waits_for_its_replica():
     equal(cluster.shards()[0][0].call("FCALL", "hello", 0), "hello", "the function")
 
 
+def test_an_extra_replica_becomes_part_of_a_new_shard():
+    cluster = pods(4, 2, shards=1)
+    cluster[2].start()
+    wait_until(lambda: cluster[2].ask("CLUSTER", "REPLICATE", cluster.shards()[0][0].id()) == "OK", "a second replica", 60)
+    cluster[3].start()
+    scale(cluster[0], "--shards", 2)
+    equal([len(replicas) for _, replicas, _ in cluster.shards()], [1, 1], "the replicas of each shard")
+
+
 def test_the_servers_that_stay_may_be_spread_over_all_shards():
     cluster = pods(6, 6, shards=3)
     keys = load_keys(cluster.addresses, 300)
@@ -121,12 +131,27 @@ def test_a_set_loses_its_primary_and_most_of_its_servers():
     data = DataSet(5, 0, config=NO_DELAY).start()
     equal(data.primary().connect(timeout_s=30).pipeline([["SET", "key", "value"], ["WAIT", 4, 0]]), ["OK", 4], "the replies")
     check("has no shards" in scale(data.primary(), "--shards", 1, code=1), "the reason")
-    leaving = [data.primary(), *data.replicas()[:2]]
+    leaving, small = [data.primary(), *data.replicas()[:2]], data.replicas()[2]
+    small.call("CONFIG", "SET", "maxmemory", "100kb")
+    check("needs more maxmemory" in scale(leaving[0], "--drain", *map(address, leaving), code=1), "a replica without room")
+    small.call("CONFIG", "SET", "maxmemory", 0)
     scale(leaving[0], "--drain", *map(address, leaving))
     for server in leaving:
         server.kill_keeper()
         server.kill()
     wait_until(lambda: data.primary().call("APPEND", "key", "!") == 6, "the set serves its data")
+
+
+def test_a_replica_that_confirms_no_writes_does_not_replace_one_that_does():
+    data = DataSet(3, 0, config=NO_DELAY | {"swim.min-sync-replicas": 1}).start()
+    primary, (confirming, other) = data.primary(), data.replicas()
+    other.call("CONFIG", "SET", "replica-priority", 0)
+    wait_until(lambda: '"no_failover":true' in primary.call("SWIM.STATUS", "JSON").replace(" ", ""), "the primary knows")
+    check("replica-priority 0" in scale(primary, "--drain", address(confirming), code=1), "the reason")
+    wait_until(lambda: '"no_failover":true' in confirming.call("SWIM.STATUS", "JSON").replace(" ", ""), "the replica knows")
+    confirming.call("CONFIG", "SET", "swim.drain", "yes")
+    confirming.runs_longer_than(3, "it has had the time to leave")
+    wait_until(lambda: primary.call("SET", "key", "value"), "a confirmed write")
 
 
 def test_a_server_that_restarts_meanwhile_is_drained_all_the_same():
@@ -149,6 +174,10 @@ def test_requests_that_cannot_be_met_change_nothing():
     cluster = pods(4, 4, shards=2)
     check("names no server" in scale(cluster[0], "--drain", "valkey-77", code=1), "an unknown name")
     check("ask for fewer shards" in scale(cluster[0], "--drain", "valkey-7", code=1), "too few servers")
+    (source, _, slots), (target, _, _) = cluster.shards()
+    source.call("CLUSTER", "SETSLOT", slots[0], "MIGRATING", target.id())
+    check("--cluster fix" in scale(cluster[0], "--shards", 2, "--patience", 0, code=2), "an open slot")
+    source.call("CLUSTER", "SETSLOT", slots[0], "STABLE")
     check("Waiting for 2 more servers" in scale(cluster[0], "--shards", 3, "--patience", 0, code=2), "servers that never come")
     for number in range(200):
         for primary, _, _ in cluster.shards():

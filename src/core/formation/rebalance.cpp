@@ -45,7 +45,7 @@ std::vector<ShardSlots> take_surplus(const LocalNode& local, const Picture& pict
 }
 
 // Servers become replicas only of a shard that has slots, and confirmed writes need a replica. So a new shard gets one slot first,
-// and the others when a replica has its data.
+// and the others when its replicas have their data.
 std::vector<SlotMove> postpone_until_replicated(const LocalNode& local, const Picture& picture,
                                                 std::vector<SlotMove> moves) {
   if (replicas_per_shard(local) == 0) return moves;
@@ -53,11 +53,9 @@ std::vector<SlotMove> postpone_until_replicated(const LocalNode& local, const Pi
   for (const auto& [server, shard] : plan_replicas(picture, replicas_per_shard(local), 1))
     joined.insert(shard);
   for (const auto& shard : picture.shards) {
-    const auto is_copy = [&](const PlacedServer& one) { return one.id != shard.primary && one.has_data; };
-    const bool expects_replica = joined.contains(shard.shard) || shard.members.size() > 1;
-    if (expects_replica && std::ranges::none_of(shard.members, is_copy) &&
-        local.slots_of(shard.shard).count() == 1)
-      waiting.insert(shard.shard);
+    const bool is_whole =
+        !joined.contains(shard.shard) && std::ranges::all_of(shard.members, &PlacedServer::has_data);
+    if (!is_whole && local.slots_of(shard.shard).count() == 1) waiting.insert(shard.shard);
   }
   for (auto& move : moves) {
     if (waiting.contains(move.to)) {

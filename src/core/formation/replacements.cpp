@@ -26,8 +26,8 @@ std::string Replacements::why_gone_for_good(const NodeId& node) const {
   constexpr std::ptrdiff_t most_failed_members = 16;
   const auto& shard = view_.member(node)->shard;
   const auto& members = view_.members_of(shard);
-  const auto is_draining = [&](const NodeId& one) { return local_.is_draining(one); };
-  if (std::ranges::all_of(members, is_draining) && local_.slots_of(shard).none())
+  // If it still shared a shard, it would lack a quorum when it came back after being forgotten.
+  if (local_.is_draining(node) && local_.slots_of(shard).none() && members.size() == 1)
     return now_ >= failed_since_.at(node) + usual_delay ? " was drained, and has ended" : "";
   // If no member of its shard is left, that may have given its slots away, and its servers may come back as they were. If they
   // were forgotten, they would begin anew, and a majority of them could form a second cluster.

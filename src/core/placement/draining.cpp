@@ -1,5 +1,7 @@
 #include "core/placement/draining.hpp"
 
+#include <utility>
+
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
@@ -39,6 +41,9 @@ void Draining::tick() {
   const auto remaining = remaining_copies();
   const auto needed = 1 + std::max(settings_.replicas, static_cast<std::int64_t>(settings_.replicas_needed));
   if (std::ssize(remaining) < needed || is_needed_for_confirmed_writes(remaining)) return;
+  const auto may_succeed = [&](const NodeId& node) { return !local_.says(node, &NodeInfo::no_failover); };
+  if (std::cmp_less_equal(std::ranges::count_if(remaining, may_succeed), settings_.confirming_replicas))
+    return;
   if (local_.primary_here) return hand_over(remaining);
   if (std::ranges::count(remaining, log_.primaryship()->node) == 0) return;
   out_.notice("draining: the shard has enough other copies, so this server leaves it");

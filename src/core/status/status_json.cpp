@@ -48,7 +48,7 @@ std::string node_json(const Shard& shard, const Node& node) {
       .text("zone", node.zone);
   json.text("role", primary ? "primary" : "replica").text("health", word(healths, node.health));
   json.text("hostname", node.hostname).flag("arbiter", node.arbiter).flag("draining", node.draining);
-  json.flag("answers", node.facts.has_value());
+  json.flag("no_failover", node.no_failover).flag("answers", node.facts.has_value());
   if (!node.facts) return json.done();
   const auto& facts = *node.facts;
   json.number("lease_ms", static_cast<std::int64_t>(facts.lease_ms)).flag("loading", facts.loading);

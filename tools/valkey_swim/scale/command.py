@@ -4,21 +4,22 @@ from __future__ import annotations
 import argparse
 import sys
 import time
+from typing import Hashable
 
 from ..directory import Directory
 from ..errors import ErrorReply, Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from ..progress import Progress
 from .plan import Plan, Refusal, make_plan, work_left
-from .servers import apply, check_room, check_settings, copy_functions
+from .servers import apply, check_room, check_settings, copy_functions, replace_dumps
 from .survey import Survey, take_survey
 
 REFUSED, UNFINISHED = 1, 2
 SHARDS_MAX = 1000
 POLL_S = 1
 DESCRIPTION = """\
-Changes the number of shards, or drains servers so that they can be removed. The cluster keeps serving. Start new servers before
-or while this command runs. Remove drained servers only after it has ended with exit code 0. It can be run again at any time.
+Changes the number of shards, or drains servers so that they can be removed. The cluster keeps serving. Start new servers first.
+Remove drained servers only after this command has ended with exit code 0. It can be run again at any time.
 
 With --shards N, the servers whose host names or addresses come first stay, as many as N shards need. All others are drained.
 
@@ -39,6 +40,12 @@ def describe(plan: Plan) -> str:
     return f"{shards}; drained: {', '.join(server.name for server in plan.drained)}" if plan.drained else shards
 
 
+def shape_of(survey: Survey) -> Hashable:
+    """It consists of each shard's number of slots, its servers, and the mebibytes that it has yet to send."""
+    return frozenset((shard.slots, frozenset(server.id for server in shard.servers),
+                      sum(move["bytes_left"] for move in shard.moves) >> 20) for shard in survey.shards)
+
+
 class Scaling:
     def __init__(self, directory: Directory, shards: int | None, names: list[str]) -> None:
         self._directory, self._shards, self._names = directory, shards, names
@@ -52,7 +59,7 @@ class Scaling:
             raise Failure(f"{silent[0].name} does not answer; start it, or if it is lost, run CLUSTER FORGET {silent[0].id}")
         if describe(plan) != self._goal:
             check_settings(survey, access)
-            if not any(server.is_draining for server in plan.drained):  # Keys that are on their way would count twice.
+            if not any(shard.moves for shard in survey.shards):  # Keys that are on their way would count twice.
                 check_room(survey, plan, access)
             self._goal = describe(plan)
             self._progress.say(f"Goal: {self._goal}")
@@ -63,17 +70,17 @@ class Scaling:
         return plan, work_left(survey, plan) or ("" if has_heard else "Waiting for all servers to learn of the change")
 
     def run(self, patience_s: float) -> Plan:
-        """It gives up when no shard has gained or lost slots or servers for that long."""
+        """It gives up when the cluster has had no new shape for that long."""
         shapes, said, deadline = set(), "", time.monotonic() + patience_s
         while True:
             try:
                 survey = take_survey(self._directory)
-                shape = frozenset((shard.slots, frozenset(server.id for server in shard.servers)) for shard in survey.shards)
-                if shape not in shapes:
+                if (shape := shape_of(survey)) not in shapes:
                     shapes.add(shape)
                     deadline = time.monotonic() + patience_s
                 plan, work = self._pursue(survey)
                 if not work:
+                    replace_dumps(plan, self._directory.access, self._progress)
                     return plan
             except Failure as failure:
                 is_lasting = isinstance(failure, Refusal) or (isinstance(failure, ErrorReply) and "LOADING" not in str(failure))

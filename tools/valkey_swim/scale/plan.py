@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import re
-from typing import NamedTuple
+from typing import NamedTuple, Sequence
 
 from ..errors import Failure
 from ..progress import size_text
@@ -10,6 +10,7 @@ from ..topology import SLOTS
 from .survey import Server, Survey
 
 TOLERATED_IMBALANCE = 0.02  # The module moves no slots for less.
+NO_CANDIDATES = "too many of the servers that stay have replica-priority 0 or cluster-replica-no-failover yes"
 
 
 class Refusal(Failure):
@@ -20,6 +21,7 @@ class Plan(NamedTuple):
     shards: int
     drained: list[Server]
     staying: list[Server]  # Arbiters are left out.
+    released: Sequence[Server] = ()  # These extra replicas are drained only until they are free for a new shard.
 
 
 def natural_order(server: Server) -> list[tuple[str, int]]:
@@ -47,7 +49,11 @@ def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
         raise Refusal("this is one data set, which has no shards; name the servers to remove with --drain")
     others = sorted((server for server in survey.servers if server not in named and not server.is_arbiter), key=natural_order)
     wanted = shards * survey.servers_per_shard
-    return Plan(shards, named + others[wanted:], others[:wanted])
+    plan = Plan(shards, named + others[wanted:], others[:wanted])
+    if len(others) < wanted or shards <= len(survey.shards):
+        return plan
+    extra = [[server for server in shard.servers if server in plan.staying][survey.servers_per_shard:] for shard in survey.shards]
+    return plan._replace(released=[server for servers in extra for server in servers])
 
 
 def plan_for_servers(survey: Survey, named: list[Server]) -> Plan:
@@ -73,6 +79,8 @@ def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
     if plan.drained and len(plan.staying) < (needed := plan.shards * survey.copies_needed):
         fewer = ", or ask for fewer shards with --shards" if survey.rebalances and plan.shards > 1 else ""
         raise Refusal(f"{needed} servers are needed, and only {len(plan.staying)} would stay; start more servers first{fewer}")
+    if plan.drained and sum(server.may_be_primary for server in plan.staying) < plan.shards * survey.candidates_needed:
+        raise Refusal(f"{NO_CANDIDATES}; start more servers first")
     return plan
 
 
@@ -80,6 +88,8 @@ def slot_work(survey: Survey, plan: Plan) -> str:
     moves = [move for shard in survey.shards for move in shard.moves]
     counts = sorted((shard.slots for shard in survey.shards), reverse=True)
     state = f"the shards have {', '.join(map(str, counts))} slots"
+    if open_slots := [move["slots"] for move in moves if move["state"] == "key-by-key"]:
+        return f"Waiting for the open slots {', '.join(open_slots)}; if nothing moves them, run valkey-cli --cluster fix"
     if moves:
         return f"Moving slots: {size_text(sum(move['bytes_left'] for move in moves))} left to copy; {state}"
     share = SLOTS / plan.shards
@@ -102,7 +112,11 @@ def work_left(survey: Survey, plan: Plan) -> str:
         if sum(server.id not in drained for server in shard.servers) < survey.servers_per_shard:
             return f"Waiting for another replica of {shard.servers[0].name}"
         if leaving := [server.name for server in shard.servers if server.id in drained]:
-            return f"Waiting for {', '.join(leaving)} to leave the shard"
+            candidates = sum(server.may_be_primary and server.id not in drained for server in shard.servers)
+            obstacle = f", but {NO_CANDIDATES}" if candidates < survey.candidates_needed else ""
+            return f"Waiting for {', '.join(leaving)} to leave the shard{obstacle}"
         if 2 * sum(voter not in drained for voter in shard.voters) <= len(shard.voters):
             return f"Waiting for other servers to vote in the shard of {shard.servers[0].name}"
+    if bound := [server.name for server in plan.drained if server.keys or server not in survey.spares]:
+        return f"Waiting for {', '.join(bound)} to have no keys and no shard"
     return ""

@@ -9,7 +9,7 @@ from ..connection import Access, Connection
 from ..directory import TIMEOUT_S, naming
 from ..errors import ErrorReply, Failure
 from ..functions import Library, read_libraries
-from ..progress import size_text
+from ..progress import Progress, size_text
 from .plan import Plan, Refusal
 from .survey import Server, Survey, read_settings
 
@@ -39,6 +39,10 @@ def memory_of(server: Server, access: Access) -> dict[str, int]:
         return {name: int(value) for name, value in connection.fields("INFO", "memory").items() if value.isdigit()}
 
 
+def limit_of(memory: dict[str, int]) -> int:
+    return memory["maxmemory"] or memory["total_system_memory"]
+
+
 def check_room(survey: Survey, plan: Plan, access: Access) -> None:
     """It assumes that the data is spread evenly over the slots. The module checks each move again."""
     if not plan.drained:
@@ -46,13 +50,13 @@ def check_room(survey: Survey, plan: Plan, access: Access) -> None:
     overhead = "used_memory_startup", "mem_total_replication_buffers", "mem_clients_normal", "mem_aof_buffer"
     memories = [memory_of(shard.primary, access) for shard in survey.shards if shard.primary]
     share = sum(memory["used_memory"] - sum(memory[name] for name in overhead) for memory in memories) / plan.shards
-    placed = {server.id for shard in survey.shards for server in shard.servers}
+    largest = max(limit_of(memory_of(server, access)) for server in plan.drained)
     takes_slots = plan.shards < len(survey.shards)
     for server in plan.staying:
         memory = memory_of(server, access)
-        limit, needed = memory["maxmemory"] or memory["total_system_memory"], share + memory["used_memory_startup"]
+        limit, needed = limit_of(memory), share + memory["used_memory_startup"]
         room = limit * USABLE_SHARE if takes_slots else limit
-        if (takes_slots or server.id not in placed) and needed > room:
+        if (takes_slots or limit < largest) and needed > room:  # A cache is always full.
             what = "maxmemory" if memory["maxmemory"] else "memory"
             raise Refusal(f"{server.name} would need {size_text(needed)}, and has room for {size_text(room)}; "
                           f"it needs more {what}")
@@ -86,12 +90,22 @@ def copy_functions(survey: Survey, plan: Plan, access: Access) -> None:
                     raise Failure(f"it cannot load functions yet: {error}") from error
 
 
+def replace_dumps(plan: Plan, access: Access, progress: Progress) -> None:
+    """A drained server that later started with the keys of an old dump could not join the cluster again."""
+    for server in plan.drained:
+        try:
+            with connected(server, access) as connection:
+                connection.ask("SAVE")
+        except Failure as failure:
+            progress.say(f"warning: {failure}; delete its dump before you start it again")
+
+
 def apply(survey: Survey, plan: Plan, access: Access) -> None:
     """A server that restarts forgets these settings, so this has to be repeated."""
     for server in survey.servers:
         with connected(server, access) as connection:
             settings = read_settings(connection)
-            wanted = {"swim.drain": "yes" if server in plan.drained else "no"}
+            wanted = {"swim.drain": "yes" if server in plan.drained or server in plan.released else "no"}
             if not survey.is_set and int(settings["swim.shards"]) > plan.shards:
                 wanted["swim.shards"] = str(plan.shards)
             if changes := [word for name, value in wanted.items() if settings.get(name) != value for word in (name, value)]:

@@ -15,6 +15,8 @@ class Server(NamedTuple):
     answers: bool
     is_arbiter: bool
     is_draining: bool
+    may_be_primary: bool
+    keys: int
     has_copy: bool  # It is a primary that serves, or a replica that is in sync.
 
     @property
@@ -35,6 +37,7 @@ class Survey(NamedTuple):
     servers: list[Server]  # Drained servers that have ended are left out.
     settings: dict[str, str]  # They are those of one primary.
     warnings: list[str]
+    spares: list[Server]  # Each is the only member and the only voter of a shard without slots.
 
     @property
     def is_set(self) -> bool:
@@ -54,6 +57,11 @@ class Survey(NamedTuple):
         names = ["min-replicas-to-write", "swim.min-sync-replicas"]
         return max(self.servers_per_shard, *(1 + int(self.settings[name]) for name in names))
 
+    @property
+    def candidates_needed(self) -> int:
+        """This many of those must be allowed to become the primary, because no others confirm writes."""
+        return 1 + int(self.settings["swim.min-sync-replicas"])
+
 
 def read_settings(connection: Connection) -> dict[str, str]:
     return pairs(connection.ask("CONFIG", "GET", "swim.*", "min-replicas-to-write"))
@@ -62,7 +70,8 @@ def read_settings(connection: Connection) -> dict[str, str]:
 def parse_shard(shard: dict[str, Any], addresses: dict[str, str]) -> Shard:
     servers = [
         Server(node["id"], addresses.get(node["id"], node["address"]), node.get("hostname", ""), node["answers"],
-               node.get("arbiter", False), node.get("draining", False), node.get("serves") or node.get("in_sync", False))
+               node.get("arbiter", False), node.get("draining", False), not node.get("no_failover"), node.get("keys", 0),
+               node.get("serves") or node.get("in_sync", False))
         for node in shard["nodes"]
     ]
     voters = [voter["id"] for voter in shard["voters"] if voter["role"] != "learner"]
@@ -78,4 +87,5 @@ def take_survey(directory: Directory) -> Survey:
     addresses = {node: member for shard in listed for node, member in shard.members.items()}
     shards = [parse_shard(shard, addresses) for shard in status["shards"]]
     servers = [server for shard in shards for server in shard.servers if shard.slots or server.answers or not server.is_draining]
-    return Survey([shard for shard in shards if shard.slots], servers, settings, status["warnings"])
+    spares = [shard.servers[0] for shard in shards if not shard.slots and len(shard.servers) == len(shard.voters) == 1]
+    return Survey([shard for shard in shards if shard.slots], servers, settings, status["warnings"], spares)
