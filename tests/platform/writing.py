@@ -8,6 +8,7 @@ import subprocess
 from expect import LIMIT_FACTOR, check, equal, say
 
 LIMIT_S = 300
+SEARCH_DOMAIN = "LOCALDOMAIN=cluster.local"  # Pods have it too. The plain manifest's redirects need it.
 
 
 class Writers:
@@ -31,7 +32,8 @@ class Writers:
 def writing(machine, *arguments, password=None):
     """Fails at the end if an acknowledged write is missing."""
     login = f"REDISCLI_AUTH={shlex.quote(password)}" if password else ""
-    script = f"{login} systemd-run --quiet --scope --collect --unit writers python3 /opt/guest/writers.py {shlex.join(arguments)}"
+    scope = "systemd-run --quiet --scope --collect --unit writers"
+    script = f"{SEARCH_DOMAIN} {login} {scope} python3 /opt/guest/writers.py {shlex.join(arguments)}"
     with subprocess.Popen(machine.command(script), stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
         try:
             writers = Writers(process)
