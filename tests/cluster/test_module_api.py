@@ -218,6 +218,18 @@ def test_a_module_cannot_write_at_a_replica_when_a_client_leaves():
     equal(replica.call("DBSIZE"), 0, "keys at the replica")
 
 
+def test_a_timer_cannot_write_at_a_replica_between_the_commands_of_its_primary():
+    cluster = Cluster(2)
+    primary, replica = cluster
+    replica.config["loadmodule"] = f"{UNUSUAL} ticks"
+    cluster.start().create_small([primary], [(replica, primary)])
+    client = primary.connect()
+    for number in range(3000):
+        client.call("SET", HERE, number)
+    cluster.wait_replicated()
+    equal(replica.call("KEYS", "*"), [HERE], "keys at the replica")
+
+
 @only_with_module
 def test_a_transaction_stays_in_its_database_if_a_watched_key_has_expired_in_another():
     primary = DataSet(config={"loadmodule": f"{UNUSUAL} counts", "swim.min-sync-replicas": 1}).start().primary()

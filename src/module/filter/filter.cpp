@@ -152,6 +152,7 @@ void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const 
   if (situation.native_replica && !inner.user_script_runs()) {
     if (is_stream(id)) {
       if (command->container) translate_slot_flush(id, arguments);
+      if (situation.beside_others) end_command_before_timers();
       return inner.outermost(id, false, false);
     }
     if (is_stream(inner.client())) return on_trusted_call(arguments);

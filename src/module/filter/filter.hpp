@@ -189,6 +189,7 @@ class Filter {
   void translate_slot_flush(std::uint64_t id, const Arguments& arguments);
   void on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments);
   bool is_stream(std::uint64_t id);
+  void end_command_before_timers();
   bool passes_at_once(const Call& call);
   bool is_treated(const Call& call);  // true: nothing is left to do
   void on_keys(const Call& call);
@@ -207,6 +208,7 @@ class Filter {
   ClientTable& clients_;
   int calls_ = 0;  // this module's Calls under way that the filter has to look into
   std::uint64_t stream_ = 0;
+  bool has_timer_ = false;
   std::span<String*> let_go_;
   bool call_expected_ = false;  // the next command of nobody's is the call itself
   std::vector<String*> words_;  // reused

@@ -1,5 +1,6 @@
 // What the filter does for the commands and values of other modules.
 #include <string>
+#include <utility>
 
 #include "module/filter/filter.hpp"
 #include "module/keyspace/module_values.hpp"
@@ -21,6 +22,19 @@ void Filter::on_command_of_module(const Call& call) {
   client.waiting_slot = router.slots_of(call.command, call.arguments).slot;
   client.waiting_writes = call.command.write || call.command.may_write || call.command.container;
   client.is_in_module = somebody_may_wait = true;
+}
+
+// The server does not tell when a command of the primary has ended, and what such a command calls is trusted. A timer that is overdue
+// from the start runs before those of other modules, so their calls are not mistaken for a part of that command.
+void Filter::end_command_before_timers() {
+  constexpr long long overdue_ms = -1'000;
+  if (std::exchange(has_timer_, true)) return;
+  const auto end_command = [](Ctx*, void* data) {
+    auto& filter = *static_cast<Filter*>(data);
+    filter.has_timer_ = false;
+    filter.no_command_runs();
+  };
+  api.CreateTimer(ctx, overdue_ms, end_command, this);
 }
 
 // A write of another module need not raise a notification.

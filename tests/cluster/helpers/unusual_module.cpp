@@ -1,11 +1,12 @@
 // A module for tests only, which uses the parts of the module API that act outside of a client's command.
 //
-//   loadmodule unusual_module.so [prefix|guard|delay|ranges|counts|leaves]
+//   loadmodule unusual_module.so [prefix|guard|delay|ranges|counts|leaves|ticks]
 //                                "prefix": a command filter puts "{b}" before the key of SET and GET
 //                                "guard": AUTH is refused, even with the right password
 //                                "delay": the reply to a command that deletes a key comes late, as with valkey-search
 //                                "counts": each expiry and each change of a stream increments the key {b}events
 //                                "leaves": each disconnection of a client increments that key
+//                                "ticks": a timer increments it all the time
 //   ODD.FLAGS key                a write that replies with the flags of its context
 //   ODD.WHO key                  a write that replies with the id of its client, if it can look that client up
 //   ODD.TRY key                  calls SET, and replies whether the call has returned anything
@@ -143,6 +144,11 @@ void count_disconnection(Ctx* ctx, ServerEvent, std::uint64_t what, void*) {
   if (what == disconnected) count_event(ctx, 0, nullptr, nullptr);
 }
 
+void count_tick(Ctx* ctx, void*) {
+  count_event(ctx, 0, nullptr, nullptr);
+  ValkeyModule_CreateTimer(ctx, 1, count_tick, nullptr);
+}
+
 int call_soon(Ctx* ctx, String**, int) {
   constexpr long long delay_ms = 10;
   if (BlockedClient* client = ValkeyModule_BlockClient(ctx, call_with_key, nullptr, nullptr, 0))
@@ -255,6 +261,7 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   if (mode == "guard") ValkeyModule_RegisterAuthCallback(ctx, refuse_login);
   constexpr int generic_changes = 1 << 2, string_changes = 1 << 3;
   constexpr ServerEvent role_event{0, 1}, client_event{4, 1};
+  if (mode == "ticks") ValkeyModule_CreateTimer(ctx, 1, count_tick, nullptr);
   if (mode == "leaves") ValkeyModule_SubscribeToServerEvent(ctx, client_event, count_disconnection);
   if (mode == "delay") ValkeyModule_SubscribeToKeyspaceEvents(ctx, generic_changes, delay_reply);
   ValkeyModule_SubscribeToServerEvent(ctx, role_event,
