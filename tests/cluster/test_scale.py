@@ -106,8 +106,11 @@ def test_the_servers_that_stay_may_be_spread_over_all_shards():
     cluster = pods(6, 6, shards=3)
     keys = load_keys(cluster.addresses, 300)
     leaving = [primary for primary, _, _ in cluster.shards()] + [cluster.shards()[0][1][0]]
+    cluster.save()
     scale(cluster[0], "--shards", 1, "--drain", *map(address, leaving))
     cluster.kill(leaving)
+    unsaved = {server.fields("INFO", "persistence")["rdb_changes_since_last_save"] for server in cluster.running()}
+    equal(unsaved, {"0"}, "changes that are in no dump")
     check_served(cluster.running(), keys, 1)
 
 

@@ -10,8 +10,9 @@ from ..directory import Directory
 from ..errors import ErrorReply, Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from ..progress import Progress
+from .dumps import renew_dumps
 from .plan import Plan, Refusal, make_plan, work_left
-from .servers import apply, check_room, check_settings, copy_functions, replace_dumps
+from .servers import apply, check_room, check_settings, copy_functions
 from .survey import Survey, take_survey
 
 REFUSED, UNFINISHED = 1, 2
@@ -41,9 +42,9 @@ def describe(plan: Plan) -> str:
 
 
 def shape_of(survey: Survey) -> Hashable:
-    """It consists of each shard's number of slots, its servers, and the mebibytes that it has yet to send."""
+    """It consists of each shard's number of slots, its servers, and roughly how much it has yet to send."""
     return frozenset((shard.slots, frozenset(server.id for server in shard.servers),
-                      sum(move["bytes_left"] for move in shard.moves) >> 20) for shard in survey.shards)
+                      sum(move["bytes_left"] for move in shard.moves) >> 16) for shard in survey.shards)
 
 
 class Scaling:
@@ -80,7 +81,7 @@ class Scaling:
                     deadline = time.monotonic() + patience_s
                 plan, work = self._pursue(survey)
                 if not work:
-                    replace_dumps(plan, self._directory.access, self._progress)
+                    renew_dumps(plan, self._directory.access, self._progress)
                     return plan
             except Failure as failure:
                 is_lasting = isinstance(failure, Refusal) or (isinstance(failure, ErrorReply) and "LOADING" not in str(failure))

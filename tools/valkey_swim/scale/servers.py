@@ -9,7 +9,7 @@ from ..connection import Access, Connection
 from ..directory import TIMEOUT_S, naming
 from ..errors import ErrorReply, Failure
 from ..functions import Library, read_libraries
-from ..progress import Progress, size_text
+from ..progress import size_text
 from .plan import Plan, Refusal
 from .survey import Server, Survey, read_settings
 
@@ -36,7 +36,8 @@ def check_settings(survey: Survey, access: Access) -> None:
 
 def memory_of(server: Server, access: Access) -> dict[str, int]:
     with connected(server, access) as connection:
-        return {name: int(value) for name, value in connection.fields("INFO", "memory").items() if value.isdigit()}
+        fields = connection.fields("INFO", "memory", "replication")
+    return {name: int(value) for name, value in fields.items() if value.isdigit()}
 
 
 def limit_of(memory: dict[str, int]) -> int:
@@ -56,6 +57,7 @@ def check_room(survey: Survey, plan: Plan, access: Access) -> None:
         memory = memory_of(server, access)
         limit, needed = limit_of(memory), share + memory["used_memory_startup"]
         room = limit * USABLE_SHARE if takes_slots else limit
+        needed += min(share, memory["repl_backlog_size"]) if takes_slots else 0  # The keys that arrive fill the backlog.
         if (takes_slots or limit < largest) and needed > room:  # A cache is always full.
             what = "maxmemory" if memory["maxmemory"] else "memory"
             raise Refusal(f"{server.name} would need {size_text(needed)}, and has room for {size_text(room)}; "
@@ -88,16 +90,6 @@ def copy_functions(survey: Survey, plan: Plan, access: Access) -> None:
                     if not str(error).startswith(PASSING_ERRORS):
                         raise
                     raise Failure(f"it cannot load functions yet: {error}") from error
-
-
-def replace_dumps(plan: Plan, access: Access, progress: Progress) -> None:
-    """A drained server that later started with the keys of an old dump could not join the cluster again."""
-    for server in plan.drained:
-        try:
-            with connected(server, access) as connection:
-                connection.ask("SAVE")
-        except Failure as failure:
-            progress.say(f"warning: {failure}; delete its dump before you start it again")
 
 
 def apply(survey: Survey, plan: Plan, access: Access) -> None:
