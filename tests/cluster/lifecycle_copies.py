@@ -75,7 +75,7 @@ class Copies:
         else:
             jobs = self.on_disk.get(server, {})
         addresses = frozenset(self.addresses[server])
-        return Copy(addresses, self.shards.get(server), server.alive() or starting, jobs, self.drained.get(server, 0))
+        return Copy(addresses, self.shards.get(server), server.alive() or starting, jobs, self.drained.get(server, 0), starting)
 
     def survey(self, servers, starting=()):
         """`starting`: servers that are about to load their files. Two passes find keys that are moving between shards."""

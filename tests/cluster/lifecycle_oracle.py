@@ -4,7 +4,8 @@ Each subject is a set of jobs in one slot. Its only client adds and removes jobs
 A change that was acknowledged must show in every later look, unless a loss excuses it. A loss is an action of the operator that
 destroys a copy: the memory of a server, or its files. It excuses a change only if
   - no surviving copy in the shard has the change, or
-  - the change was not confirmed, and no running server of the shard has it.
+  - the change was not confirmed, and no running server of the shard has it. A server that is restarted at once counts as running,
+    unless another one has served the slot before it could start: that is a failover with asynchronous replication.
 A loss does not excuse a change that was already missing from all copies before it.
 """
 from collections import namedtuple
@@ -12,7 +13,7 @@ from collections import namedtuple
 from judge import DONE, Finding, done, without_cause, written
 
 # `jobs`: {key: set of numbers}, or None if a running server would not tell. `drained`: when it was last seen to become empty.
-Copy = namedtuple("Copy", "addresses shard running jobs drained")
+Copy = namedtuple("Copy", "addresses shard running jobs drained starting", defaults=[False])
 Survey = namedtuple("Survey", "began ended copies")
 Loss = namedtuple("Loss", "before after")  # the surveys around the action
 
@@ -41,13 +42,17 @@ class History:
         shards = {address: copy.shard for survey in loss for copy in survey.copies for address in copy.addresses}
         return {shards.get(o.server) for o in last + during + first}
 
+    def runs(self, copy, loss):
+        meanwhile = (o for o in self.served if loss.before.ended <= o.sent and o.replied < loss.after.ended)
+        return copy.running and not (copy.starting and any(o.server not in copy.addresses for o in meanwhile))
+
     def is_excused(self, change, loss, owners):
         before = loss.before
         readable = all(copy.jobs is not None for copy in before.copies)
         if change.kind == "add" and change.replied < before.began and readable:
             if not any(self.holds(copy, change) for copy in before.copies):
                 return False
-        survivors = [c for c in loss.after.copies if (self.confirmed or c.running) and self.holds(c, change)]
+        survivors = [c for c in loss.after.copies if self.holds(c, change) and (self.confirmed or self.runs(c, loss))]
         return None in owners or not owners <= {copy.shard for copy in survivors}
 
 

@@ -166,6 +166,15 @@ def test_only_the_loss_of_every_copy_excuses_a_missing_job(losses, confirmed, ex
     equal(rules([operation("add", 1, 1), operation("look", None, 9, set())], losses, confirmed), expected, "findings")
 
 
+@pytest.mark.parametrize("served_at, confirmed, expected", [
+    (5.5, False, []), (5.5, True, ["confirmed_change_undone"]), (9, False, ["older_copy_won"]),
+])
+def test_a_restarted_server_loses_unconfirmed_changes_only_to_an_earlier_failover(served_at, confirmed, expected):
+    restarted = loss({1}, copy({1})._replace(addresses={"restarted"}, starting=True))
+    operations = [operation("add", 1, 1), operation("look", None, served_at, set())]
+    equal(rules(operations, [restarted], confirmed), expected, "findings")
+
+
 @pytest.mark.parametrize("survivor, expected", [
     (copy(set()), []),
     (copy(set(), drained=3), ["confirmed_change_undone"]),
