@@ -88,6 +88,8 @@ def test_a_new_shard_gets_the_functions_and_waits_for_its_replica():
     for server in cluster[2:]:
         server.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
     scale(primary, "--shards", 1, "--drain", *map(address, cluster[:2]))
+    equal(primary.call("FUNCTION", "LIST"), [], "the functions of a drained server")
+    check("move data back" in scale(primary, "--shards", 1, code=1), "the drained servers come first in the order")
     cluster.kill(cluster[:2])
     check_served(cluster[2:], keys, 1)
     equal(cluster.shards()[0][0].call("FCALL", "hello", 0), "hello", "the function")

@@ -81,7 +81,7 @@ class Scaling:
                     deadline = time.monotonic() + patience_s
                 plan, work = self._pursue(survey)
                 if not work:
-                    renew_dumps(plan, self._directory.access, self._progress)
+                    renew_dumps(survey, plan, self._directory.access, self._progress)
                     return plan
             except Failure as failure:
                 is_lasting = isinstance(failure, Refusal) or (isinstance(failure, ErrorReply) and "LOADING" not in str(failure))

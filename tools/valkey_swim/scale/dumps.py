@@ -7,8 +7,8 @@ from ..connection import Access
 from ..errors import Failure
 from ..progress import Progress
 from .plan import Plan, Refusal
-from .servers import connected
-from .survey import Server
+from .servers import connected, libraries_of
+from .survey import Server, Survey
 
 POLL_S = 0.2
 
@@ -32,7 +32,7 @@ def save_in_background(server: Server, access: Access) -> None:
             raise Refusal("it cannot save its data; see its log")
 
 
-def renew_dumps(plan: Plan, access: Access, progress: Progress) -> None:
+def renew_dumps(survey: Survey, plan: Plan, access: Access, progress: Progress) -> None:
     if any(relies_on_dumps(server, access) for server in plan.drained):  # Their dumps may be the only ones of the moved keys.
         for server in plan.staying:
             progress.say(f"Saving the data of {server.name}")
@@ -40,6 +40,9 @@ def renew_dumps(plan: Plan, access: Access, progress: Progress) -> None:
     for server in plan.drained:  # With the keys of an old dump, it could not join the cluster again.
         try:
             with connected(server, access) as connection:
+                if not survey.is_set and libraries_of(server, access):  # They would be out of date in a later shard.
+                    connection.ask("CLIENT", "CAPA", "unconfirmed-writes")
+                    connection.ask("FUNCTION", "FLUSH")
                 connection.ask("SAVE")
         except Failure as failure:
-            progress.say(f"warning: {failure}; delete its dump before you start it again")
+            progress.say(f"warning: {failure}; restart it without its data files before you use it again")

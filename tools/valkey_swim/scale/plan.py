@@ -49,6 +49,10 @@ def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
         raise Refusal("this is one data set, which has no shards; name the servers to remove with --drain")
     others = sorted((server for server in survey.servers if server not in named and not server.is_arbiter), key=natural_order)
     wanted = shards * survey.servers_per_shard
+    taken_back = [server.name for server in others[:wanted] if server.is_draining]
+    if taken_back and not all(server.is_draining for server in others[wanted:]):
+        raise Refusal(f"this would move data back to the draining servers {', '.join(taken_back)}; "
+                      "name the servers that should go with --drain")
     plan = Plan(shards, named + others[wanted:], others[:wanted])
     if len(others) < wanted or shards <= len(survey.shards):
         return plan

@@ -1,6 +1,7 @@
 """Reads the shape of a cluster: its shards, their servers, and the settings that decide where the data goes."""
 from __future__ import annotations
 
+import collections
 import json
 from typing import Any, NamedTuple
 
@@ -18,10 +19,11 @@ class Server(NamedTuple):
     may_be_primary: bool
     keys: int
     has_copy: bool  # It is a primary that serves, or a replica that is in sync.
+    has_own_hostname: bool
 
     @property
     def name(self) -> str:
-        return self.hostname or self.address
+        return self.hostname if self.has_own_hostname else self.address
 
 
 class Shard(NamedTuple):
@@ -67,11 +69,11 @@ def read_settings(connection: Connection) -> dict[str, str]:
     return pairs(connection.ask("CONFIG", "GET", "swim.*", "min-replicas-to-write"))
 
 
-def parse_shard(shard: dict[str, Any], addresses: dict[str, str]) -> Shard:
+def parse_shard(shard: dict[str, Any], addresses: dict[str, str], own_hostnames: set[str]) -> Shard:
     servers = [
         Server(node["id"], addresses.get(node["id"], node["address"]), node.get("hostname", ""), node["answers"],
                node.get("arbiter", False), node.get("draining", False), not node.get("no_failover"), node.get("keys", 0),
-               node.get("serves") or node.get("in_sync", False))
+               node.get("serves") or node.get("in_sync", False), node.get("hostname") in own_hostnames)
         for node in shard["nodes"]
     ]
     voters = [voter["id"] for voter in shard["voters"] if voter["role"] != "learner"]
@@ -85,7 +87,9 @@ def take_survey(directory: Directory) -> Survey:
         status = json.loads(connection.ask("SWIM.STATUS", "JSON"))
         settings = read_settings(connection)
     addresses = {node: member for shard in listed for node, member in shard.members.items()}
-    shards = [parse_shard(shard, addresses) for shard in status["shards"]]
+    hostnames = collections.Counter(node.get("hostname") for shard in status["shards"] for node in shard["nodes"])
+    own_hostnames = {name for name, count in hostnames.items() if name and count == 1}
+    shards = [parse_shard(shard, addresses, own_hostnames) for shard in status["shards"]]
     servers = [server for shard in shards for server in shard.servers if shard.slots or server.answers or not server.is_draining]
     spares = [shard.servers[0] for shard in shards if not shard.slots and len(shard.servers) == len(shard.voters) == 1]
     return Survey([shard for shard in shards if shard.slots], servers, settings, status["warnings"], spares)
