@@ -59,7 +59,7 @@ class Scaling:
         if silent := [server for server in survey.servers if not server.answers]:
             raise Failure(f"{silent[0].name} does not answer; start it, or if it is lost, run CLUSTER FORGET {silent[0].id}")
         if describe(plan) != self._goal:
-            check_settings(survey, access)
+            check_settings(survey, plan, access)
             if not any(shard.moves for shard in survey.shards):  # Keys that are on their way would count twice.
                 check_room(survey, plan, access)
             self._goal = describe(plan)

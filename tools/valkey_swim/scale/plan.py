@@ -48,7 +48,7 @@ def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
     if survey.is_set:
         raise Refusal("this is one data set, which has no shards; name the servers to remove with --drain")
     others = sorted((server for server in survey.servers if server not in named and not server.is_arbiter), key=natural_order)
-    wanted = shards * survey.servers_per_shard
+    wanted = shards * survey.copies_needed
     taken_back = [server.name for server in others[:wanted] if server.is_draining]
     if taken_back and not all(server.is_draining for server in others[wanted:]):
         raise Refusal(f"this would move data back to the draining servers {', '.join(taken_back)}; "
@@ -65,7 +65,8 @@ def plan_for_servers(survey: Survey, named: list[Server]) -> Plan:
     staying = [server for server in survey.servers if server not in drained and not server.is_arbiter]
     if not survey.rebalances:
         return Plan(len(survey.shards), drained, staying)
-    return Plan(max(int(survey.settings["swim.shards"]), len(staying) // survey.servers_per_shard), drained, staying)
+    shards = min(len(survey.shards), len(staying) // survey.servers_per_shard)
+    return Plan(max(int(survey.settings["swim.shards"]), shards), drained, staying)
 
 
 def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
@@ -77,6 +78,8 @@ def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
     if plan.shards != len(survey.shards):
         if not survey.rebalances:
             raise Refusal("the number of shards changes only with swim.rebalance yes on all servers")
+        if survey.copies_needed > survey.servers_per_shard:
+            raise Refusal(f"writes need {survey.copies_needed - 1} replicas, but swim.replicas is lower; raise it first")
         for warning in survey.warnings:
             if warning.startswith("swim.rebalance moves no slots"):
                 raise Refusal(warning)

@@ -23,13 +23,16 @@ def connected(server: Server, access: Access, binary: bool = False) -> Iterator[
         yield connection
 
 
-def check_settings(survey: Survey, access: Access) -> None:
+def check_settings(survey: Survey, plan: Plan, access: Access) -> None:
+    """A draining server decides by its own settings whether its shard can do without it."""
+    names = [] if survey.is_set else ["swim.replicas", "swim.rebalance"]
+    names += ["min-replicas-to-write", "swim.min-sync-replicas"] if plan.drained or plan.released else []
     for server in survey.servers:
         with connected(server, access) as connection:
             settings = read_settings(connection)
             if "swim.drain" not in settings:
                 raise Refusal("its release of the module cannot drain servers; upgrade all servers first")
-            for name in () if server.is_arbiter or survey.is_set else ("swim.replicas", "swim.rebalance"):
+            for name in [] if server.is_arbiter else names:
                 if settings[name] != survey.settings[name]:
                     raise Refusal(f"it has {name} {settings[name]}, but another server has {survey.settings[name]}")
 
