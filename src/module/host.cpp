@@ -446,7 +446,10 @@ void Host::perform(core::EngineAction& action) {
                  },
                  [&](const core::CutOff&) { fence_.cut_off_pending_commands(); },
                  [&](const core::DropSlots& drop) { keys_.dropper.drop(drop.slots); },
-                 [&](const core::FlushAll&) { engine_.flush_all(); },
+                 [&](const core::FlushAll&) {
+                   engine_.flush_all();
+                   filter_.step_down.on_left_shard();
+                 },
                  [&](const core::ListKeys&) {},  // pump() has seen to it
                  [&](const core::BeginExport& begin) {
                    keys_.exports.begin(begin);

@@ -140,7 +140,11 @@ def test_a_set_loses_its_primary_and_most_of_its_servers():
     small.call("CONFIG", "SET", "maxmemory", "100kb")
     check("needs more maxmemory" in scale(leaving[0], "--drain", *map(address, leaving), code=1), "a replica without room")
     small.call("CONFIG", "SET", "maxmemory", 0)
+    subscriber = leaving[1].connect(timeout_s=30)
+    subscriber.call("SUBSCRIBE", "news")
     scale(leaving[0], "--drain", *map(address, leaving))
+    with pytest.raises(ConnectionError):
+        subscriber.read()
     for server in leaving:
         server.kill_keeper()
         server.kill()

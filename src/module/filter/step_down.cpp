@@ -25,6 +25,11 @@ void StepDown::review(Instant now) {
     fence_.close_all([](const ClientState& client, const auto&) { return !operates(client); });
 }
 
+void StepDown::on_left_shard() {
+  if (!table_.policy.routes_by_slot)
+    fence_.close_all([](const auto&, const ListedClient& client) { return client.subscribed; });
+}
+
 bool StepDown::part_with_answered() {
   if (asked_.empty() && answered_.empty()) return false;
   for (const std::uint64_t client : answered_) api_.DeauthenticateAndCloseClient(ctx_, client);

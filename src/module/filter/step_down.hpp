@@ -17,6 +17,8 @@ class StepDown {
       : api_(api), ctx_(ctx), table_(table), fence_(fence) {}
 
   void review(Instant now);  // Core has worked
+  // The replica has left its shard. In a set, messages come only from the primary, so its subscribers would get no more.
+  void on_left_shard();
   // A client may have been sent here by somebody who did not know yet. A server that starts may have been the primary, too.
   bool is_recent(Instant now) const { return now < recent_until_; }
   // Its connection ends behind the reply that it is about to get.
