@@ -88,7 +88,8 @@ def test_a_slot_that_loses_its_owner_fails_a_backup_and_a_restore():
     second.call("MSET", *(word for number in range(1000) for word in (f"{{a}}{number}", 1)))
     complete = back_up(first)
     second.call("CONFIG", "SET", "rdb-key-save-delay", 200_000)
-    with subprocess.Popen(command_line("backup", first, new_folder(), "--patience", 5), stderr=subprocess.PIPE, text=True) as tool:
+    words = command_line("backup", first, new_folder(), "--patience", 5)
+    with subprocess.Popen(words, stderr=subprocess.PIPE, text=True) as tool:
         wait_until(lambda: second.fields("INFO", "persistence")["rdb_bgsave_in_progress"] == "1", "the transfer has begun")
         first.call("CLUSTER", "DELSLOTS", 0)
         expect_failure(run("restore", second, complete, "--replace"), REFUSED, "slot")
