@@ -159,7 +159,7 @@ def test_a_replica_that_confirms_no_writes_does_not_replace_one_that_does():
     check("replica-priority 0" in scale(primary, "--drain", address(confirming), code=1), "the reason")
     wait_until(lambda: '"no_failover":true' in confirming.call("SWIM.STATUS", "JSON").replace(" ", ""), "the replica knows")
     confirming.call("CONFIG", "SET", "swim.drain", "yes")
-    confirming.runs_longer_than(3, "it has had the time to leave")
+    confirming.runs_longer_than(6, "it has had the time to leave")
     wait_until(lambda: primary.call("SET", "key", "value"), "a confirmed write")
 
 

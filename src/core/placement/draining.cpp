@@ -28,16 +28,20 @@ bool Draining::is_needed_for_confirmed_writes(const std::vector<NodeId>& remaini
 // Slots that are on their way would have to be copied again after a handover.
 void Draining::hand_over(const std::vector<NodeId>& remaining) {
   constexpr Duration retry_delay = seconds(15);  // An attempt that fails may hold writes for 5 s.
-  if (now_ < next_handover_ || !log_.exports().empty() || local_.has_open_import()) return;
+  if (now_ < s_.next_handover || !log_.exports().empty() || local_.has_open_import()) return;
   const auto successor = best_successor(local_, remaining, false);
   if (!successor) return;
-  next_handover_ = now_ + retry_delay;
+  s_.next_handover = now_ + retry_delay;
   out_.notice("draining: asking " + local_.name_of(*successor) + " to take over");
   out_.send(*successor, FailoverWish{local_.shard()});
 }
 
 void Draining::tick() {
-  if (!settings_.drain || !changes_.may_move() || table_.awaits_cutover) return;
+  constexpr Duration gossip_time = seconds(5);  // Outside of the shard, only gossip tells who its primary is.
+  if (!settings_.drain || !log_.primaryship()) return;
+  if (std::exchange(s_.primary, log_.primaryship()->node) != log_.primaryship()->node)
+    s_.primary_since = now_;
+  if (!changes_.may_move() || table_.awaits_cutover) return;
   const auto remaining = remaining_copies();
   const auto needed = 1 + std::max(settings_.replicas, static_cast<std::int64_t>(settings_.replicas_needed));
   if (std::ssize(remaining) < needed || is_needed_for_confirmed_writes(remaining)) return;
@@ -45,7 +49,7 @@ void Draining::tick() {
   if (std::cmp_less_equal(std::ranges::count_if(remaining, may_succeed), settings_.confirming_replicas))
     return;
   if (local_.primary_here) return hand_over(remaining);
-  if (std::ranges::count(remaining, log_.primaryship()->node) == 0) return;
+  if (std::ranges::count(remaining, s_.primary) == 0 || now_ < s_.primary_since + gossip_time) return;
   out_.notice("draining: the shard has enough other copies, so this server leaves it");
   changes_.relocation.leave();
 }

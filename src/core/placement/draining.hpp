@@ -11,7 +11,7 @@ class Draining : Component {
   Draining(Services& services, const PrimaryChanges& changes) : Component(services), changes_(changes) {}
 
   void tick();
-  void reset() { next_handover_ = Instant::long_ago(); }
+  void reset() { s_ = {}; }
 
  private:
   std::vector<NodeId> remaining_copies() const;
@@ -19,7 +19,10 @@ class Draining : Component {
   void hand_over(const std::vector<NodeId>& remaining);
 
   const PrimaryChanges& changes_;
-  Instant next_handover_ = Instant::long_ago();
+  struct State {
+    NodeId primary;
+    Instant primary_since{}, next_handover = Instant::long_ago();
+  } s_;
 };
 
 }  // namespace vswim::core
