@@ -66,7 +66,8 @@ class Jobs(Subject):
     def change_connection(self, worker):
         """With NO-TOUCH, and after a login by another module, commands take other paths through the filter."""
         changes = [["CLIENT", "NO-TOUCH", "on"], ["CLIENT", "NO-TOUCH", "off"], ["TOUCH", self.key]]
-        worker.ask(self.key, [worker.rng.choice(changes + [["ODD.LOGIN", "default", self.key]] * self.has_modules)])
+        logins = [[login, "default", self.key] for login in ("ODD.LOGIN", "ODD.LATELOGIN")]
+        worker.ask(self.key, [worker.rng.choice(changes + logins * self.has_modules)])
 
     def step(self, worker):
         if self.has_modules and worker.rng.random() < 0.05:

@@ -324,16 +324,18 @@ def test_a_client_that_a_module_logs_in_as_another_user_loses_its_rights_at_once
 
 @only_with_module
 @with_and_without_loader
-def test_a_confirmed_command_can_log_its_client_in(line):
+@pytest.mark.parametrize("login", ["ODD.LOGIN", "ODD.LATELOGIN"])
+def test_a_confirmed_command_can_log_its_client_in(line, login):
     first, _, _ = two_shards(line, {"swim.min-sync-replicas": 1})
     wait_until(lambda: first.call("SET", HERE, 1), "a confirmed write")
     first.call("ACL", "SETUSER", "guest", "on", ">password", "~*", "+@all")
+    first.call("ACL", "SETUSER", "disabled", "off", "~*", "+@all")
     first.call("CONFIG", "SET", "requirepass", "secret")
     client = first.connect(timeout_s=30)
     check_error(client.ask("ODD.WHO", HERE), "NOAUTH")
-    equal(client.call("ODD.LOGIN", "nobody", HERE), 1, "the status of a login as an unknown user")
+    equal([client.call(login, user, HERE) for user in ("unknown", "disabled")], [1, 1], "the status of logins that must fail")
     check_error(client.ask("GET", HERE), "NOAUTH")
-    equal(client.pipeline([["ODD.LOGIN", "guest", HERE], ["ACL", "WHOAMI"], ["GET", HERE]]), [0, "guest", "1"], "the replies")
+    equal(client.pipeline([[login, "guest", HERE], ["ACL", "WHOAMI"], ["GET", HERE]]), [0, "guest", "1"], "the replies")
 
 
 @only_with_module

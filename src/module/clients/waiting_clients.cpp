@@ -2,6 +2,8 @@
 
 #include <memory>
 
+#include "module/loader/client_api.hpp"
+
 namespace vswim::module {
 
 std::string WaitingClients::key_of(std::uint64_t client) { return "swim.waits:" + std::to_string(client); }
@@ -57,6 +59,9 @@ int WaitingClients::answer(Ctx* ctx) {
   Waiting* waiting = of(ctx);
   if (!waiting) return api_err;
   asked(*waiting);
+  if (ClientState* client = clients_.find(waiting->client);
+      client != nullptr && finish_login(ctx, client->id))
+    client->rights_of = 0;
   if (!waiting->wait.answer(ctx)) return api_err;  // it waits on
   end(*waiting);
   return api_ok;

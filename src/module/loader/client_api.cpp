@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <map>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -12,8 +13,15 @@ namespace vswim::module {
 
 namespace {
 
-std::atomic<bool> is_in_transaction = false;  // Threads ask for their context's flags too.
-std::map<std::uint64_t, User*> module_users;  // by client
+struct Login {
+  User* user;  // If it is null, the name is that of an ACL user.
+  std::string name;
+  void *on_change, *data;
+};
+
+std::atomic<bool> is_in_transaction = false;     // Threads ask for their context's flags too.
+std::map<std::uint64_t, User*> module_users;     // by client
+std::map<std::uint64_t, Login> deferred_logins;  // by client
 Ctx* served_context = nullptr;
 std::vector<std::uint64_t> logged_out_clients;
 
@@ -23,21 +31,44 @@ unsigned long long client_id(Ctx* ctx) {
   return served_client() != nullptr ? served_client()->id : server().GetClientId(ctx);
 }
 
-// The server refuses to log in the client of a call.
-Ctx* context_to_log_in(Ctx* ctx) {
-  return served_client() != nullptr && served_context != nullptr ? served_context : ctx;
+int log_in(Ctx* ctx, const Login& login, std::uint64_t* id) {
+  if (login.user == nullptr)
+    return server().AuthenticateClientWithACLUser(ctx, login.name.data(), login.name.size(), login.on_change,
+                                                  login.data, id);
+  const int status = server().AuthenticateClientWithUser(ctx, login.user, login.on_change, login.data, id);
+  if (status == api_ok) module_users[server().GetClientId(ctx)] = login.user;
+  return status;
+}
+
+bool is_enabled(const Login& login) {
+  Strings name(server());
+  name.add(login.name);
+  User* user = login.user != nullptr ? login.user : server().GetModuleUserFromUserName(*name.data());
+  if (user == nullptr) return false;
+  String* rules = server().GetModuleUserACLString(user);
+  const bool is_on = server().text(rules).starts_with("on");
+  server().FreeString(nullptr, rules);
+  if (user != login.user) server().FreeModuleUser(user);
+  return is_on;
+}
+
+// The server refuses to log in the client of a call. Without the real client's context, the login has to wait for the reply.
+int log_in_real_client(Ctx* ctx, Login login, std::uint64_t* id) {
+  if (served_client() == nullptr) return log_in(ctx, login, id);
+  if (served_context != nullptr) return log_in(served_context, login, id);
+  if (!is_enabled(login)) return api_err;
+  if (id != nullptr) *id = served_client()->id;
+  deferred_logins.insert_or_assign(served_client()->id, std::move(login));
+  return api_ok;
 }
 
 int authenticate_as_acl_user(Ctx* ctx, const char* name, std::size_t length, void* on_change, void* data,
                              std::uint64_t* id) {
-  return server().AuthenticateClientWithACLUser(context_to_log_in(ctx), name, length, on_change, data, id);
+  return log_in_real_client(ctx, {nullptr, {name, length}, on_change, data}, id);
 }
 
 int authenticate_client(Ctx* ctx, User* user, void* on_change, void* data, std::uint64_t* id) {
-  ctx = context_to_log_in(ctx);
-  const int status = server().AuthenticateClientWithUser(ctx, user, on_change, data, id);
-  if (status == api_ok) module_users[server().GetClientId(ctx)] = user;
-  return status;
+  return log_in_real_client(ctx, {user, "", on_change, data}, id);
 }
 
 int log_out(Ctx* ctx, std::uint64_t id) {
@@ -48,10 +79,16 @@ int log_out(Ctx* ctx, std::uint64_t id) {
 int free_user(User* user) {
   if (served_client() != nullptr && module_user_of(served_client()->id) == user)
     logged_out_clients.push_back(served_client()->id);
+  std::erase_if(deferred_logins, [&](const auto& entry) { return entry.second.user == user; });
   return server().FreeModuleUser(user);
 }
 
 }  // namespace
+
+bool finish_login(Ctx* ctx, std::uint64_t client) {
+  const auto entry = deferred_logins.extract(client);
+  return entry && log_in(ctx, entry.mapped(), nullptr) == api_ok;
+}
 
 void close_logged_out_clients(const Api& api, Ctx* ctx) {
   for (const std::uint64_t id : std::exchange(logged_out_clients, {}))
@@ -71,7 +108,10 @@ User* module_user_of(std::uint64_t client) {
   return found == module_users.end() ? nullptr : found->second;
 }
 
-void forget_module_user(std::uint64_t client) { module_users.erase(client); }
+void forget_module_user(std::uint64_t client) {
+  module_users.erase(client);
+  deferred_logins.erase(client);
+}
 
 ServedClientScope::ServedClientScope(const Api& api, std::uint64_t client, Ctx* own_context)
     : api_(api), before_(api.served_client), context_before_(served_context) {

@@ -20,11 +20,13 @@ bool runs_in_transaction();
 // The user of another module as which this client has logged in last, or null. The server cannot find such users by name.
 User* module_user_of(std::uint64_t client);
 void forget_module_user(std::uint64_t client);
+// Carries out a login that another module has asked for while the client was waiting. The context has to be that client's own.
+bool finish_login(Ctx* ctx, std::uint64_t client);
 // The server closes a client that has logged itself out after the reply. If that reply had to wait, the server never sends it.
 void close_logged_out_clients(const Api& api, Ctx* ctx);
 
 // While it exists, other modules are told that this client has sent the command. The id 0 changes nothing.
-// If the client's own context is given, they can log the client in.
+// If the client's own context is given, a login takes effect at once.
 class ServedClientScope {
  public:
   ServedClientScope(const Api& api, std::uint64_t client, Ctx* own_context = nullptr);

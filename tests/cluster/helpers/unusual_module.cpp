@@ -25,6 +25,7 @@
 //   ODD.SPAWN                    lists the descriptors of a program that it starts by system() in the file "descriptors"
 //   ODD.YIELD key ms             yields for that time, and then writes "done"
 //   ODD.BECOME user              logs the client in as that ACL user
+//   ODD.LOGIN user key           the same, as a write; ODD.LATELOGIN blocks first, and logs in when it replies
 //   ODD.FORK                     starts a child that sends a cluster message; ODD.CHILDREN counts those that have ended well
 //   ODD.LOAD file                replaces the data set by that dump
 #include <array>
@@ -185,6 +186,12 @@ int become(Ctx* ctx, String** words, int) {
                                                  ctx, name.data(), name.size(), nullptr, nullptr, nullptr));
 }
 
+int become_soon(Ctx* ctx, String**, int) {
+  if (BlockedClient* client = ValkeyModule_BlockClient(ctx, become, nullptr, nullptr, 0))
+    ValkeyModule_CreateTimer(ctx, 1, unblock, client);
+  return 0;
+}
+
 int start_child(Ctx* ctx, String**, int) {
   const int child =
       ValkeyModule_Fork([](int status, int, void*) { ended_children += status == 0 ? 1 : 0; }, nullptr);
@@ -274,6 +281,7 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   ValkeyModule_CreateCommand(ctx, "odd.alone", tell_flags, "no-cluster", 0, 0, 0);
   ValkeyModule_CreateCommand(ctx, "odd.who", tell_client, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.login", become, "write no-auth", 2, 2, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.latelogin", become_soon, "write no-auth", 2, 2, 1);
   ValkeyModule_CreateCommand(ctx, "odd.pop", pop, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.bpop", pop, "write blocking", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.soon", call_soon, "write", 2, 2, 1);
