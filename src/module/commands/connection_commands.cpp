@@ -27,7 +27,9 @@ std::optional<std::int64_t> positive(std::string_view text) {
 
 void answer_asking(const CommandContext& context, Ctx* ctx, const std::vector<String*>&, bool) {
   const Api& api = context.api;
-  if (ClientState* client = context.clients.of(api, ctx)) client->asking = true;
+  // In a transaction, its effect ends with EXEC.
+  if (ClientState* client = context.clients.of(api, ctx))
+    client->asking = (api.GetContextFlags(ctx) & context_flag::multi) == 0;
   api.ReplyWithSimpleString(ctx, "OK");
 }
 
