@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "module/loader/guests.hpp"
+#include "module/server_api/users.hpp"
 
 namespace vswim::module {
 
@@ -41,15 +42,10 @@ int log_in(Ctx* ctx, const Login& login, std::uint64_t* id) {
 }
 
 bool is_enabled(const Login& login) {
+  if (login.user != nullptr) return !rules_of(server(), login.user).empty();
   Strings name(server());
   name.add(login.name);
-  User* user = login.user != nullptr ? login.user : server().GetModuleUserFromUserName(*name.data());
-  if (user == nullptr) return false;
-  String* rules = server().GetModuleUserACLString(user);
-  const bool is_on = server().text(rules).starts_with("on");
-  server().FreeString(nullptr, rules);
-  if (user != login.user) server().FreeModuleUser(user);
-  return is_on;
+  return !rules_of(server(), *name.data()).empty();
 }
 
 // The server refuses to log in the client of a call. Without the real client's context, the login has to wait for the reply.
