@@ -195,6 +195,7 @@ def test_a_follower_that_restarts_from_its_append_only_file_does_not_follow_its_
     giver, taker = source = source_cluster(2)
     giver.call("FLUSHALL")
     giver.call("SET", "b", "the only key")
+    giver.runs_longer_than(3, "its uptime shows that it has not restarted since the follower's last write")
     standby = standby_of(source, 2, {"appendonly": "yes"})
     follower = next(server for server in standby if follows(server, giver))
     wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "its file is complete")
