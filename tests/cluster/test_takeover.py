@@ -4,6 +4,8 @@ itself too, in a cluster of any size. When the others come back after all they f
 user, by swim.serve-without-majority. Servers have no keeper here: they are lost as with their machines."""
 import contextlib
 import json
+import re
+import shutil
 import time
 
 import pytest
@@ -175,6 +177,55 @@ def test_who_was_cut_off_tells_what_it_dropped():
         check(dropped["text"] in primary.log(), "the server log tells it")
         check(dropped in json.loads(witness.call("CLUSTER", "EVENTS", "JSON")), "it is an event")
         wait_until(lambda: str(witness.ask("GET", "key")).endswith(address(replica)), "clients are led to the winner")
+
+
+def lose_with_data(server, keeps_state_file=False):
+    server.lose()
+    for path in server.folder.glob("appendonlydir" if keeps_state_file else "*"):
+        if path != server.log_path:
+            shutil.rmtree(path) if path.is_dir() else path.unlink()
+
+
+def follow_advice(asked, survivor):
+    def advised_command():
+        remedies = [finding["remedy"] for finding in status(asked)["findings"] if finding["level"] == "down"]
+        return re.search(rf"-p {survivor.port} (CLUSTER FAILOVER \w+)", " ".join(remedies))
+
+    wait_until(lambda: (found := advised_command()) and survivor.call(*found[1].split()), "the advised command is accepted", 60)
+
+
+@pytest.mark.module_only("the advice is the module's")
+def test_status_names_the_takeover_for_a_replica_without_a_copy_whose_primary_was_forgotten():
+    with Cluster(4, config=CONFIG).start() as cluster:
+        primary, other, _, replica = cluster
+        cluster.create_small(cluster[:3], [(replica, primary)])
+        primary.call("SET", "b", "lost")
+        cluster.wait_replicated()
+        wait_until(lambda: primary.cluster_info()["swim_automatic_failover"] == "yes", "the shard has its witness", 60)
+        lost = primary.id()
+        lose_with_data(replica, keeps_state_file=True)
+        primary.lose()
+        replica.start()
+        wait_until(lambda: "this replica does not stand" in replica.log(), "the replica knows of the loss", 60)
+        other.call("CLUSTER", "FORGET", lost)
+        wait_until(lambda: lost not in replica.nodes(), "the primary is forgotten")
+        follow_advice(other, replica)
+        wait_until(lambda: replica.call("SET", "b", "new"), "the shard serves again", 60)
+
+
+@pytest.mark.module_only("natively TAKEOVER needs nobody")
+def test_a_set_of_two_begins_anew_after_both_disks_were_lost_in_turn():
+    data = DataSet(2, 0, config=CONFIG).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    primary.call("SET", "key", "lost")
+    primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 3600)
+    lose_with_data(replica)
+    replica.start()
+    wait_until(lambda: replica.replication().get("master_port") == str(primary.port), "the empty server has joined", 60)
+    lose_with_data(primary)
+    primary.start()
+    follow_advice(replica, replica)
+    wait_until(lambda: replica.call("SET", "key", "new"), "the set serves again", 60)
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 
 #include "core/failover/failover.hpp"
 #include "core/failover/missed_writes.hpp"
+#include "core/node/peers.hpp"
 
 namespace vswim::core {
 
@@ -15,15 +16,23 @@ bool is_left_alone(const LocalNode& local) {
   return local.is_replica_role() && !local.view.is_peer(local.log.primaryship()->node) && local.only_member();
 }
 
+// Without a majority nobody can be declared failed. But a silent server whose address another one has taken does not come back.
+bool is_gone_or_replaced(const LocalNode& local, const NodeId& node) {
+  if (local.is_gone(node)) return true;
+  const auto& member = *local.view.member(node);
+  return member.health != contract::Health::ok && replacement_of(local, member);
+}
+
 // The primary is gone, and no member has a copy that counts. A server that has restarted without a majority does not see its log,
 // and may never learn more than that the others are suspected.
 bool nothing_is_left(const LocalNode& local) {
   const auto& named = local.log.primaryship();
   const auto may_have_copy = [&](const NodeId& node) {
     if (!named) return node != local.self() && local.view.member(node)->health == contract::Health::ok;
-    return !local.is_gone(node) && local.view.offset(node).value_or(OffsetRegister{}).may_stand;
+    return !is_gone_or_replaced(local, node) && local.view.offset(node).value_or(OffsetRegister{}).may_stand;
   };
-  return (!named || local.is_gone(named->node)) && std::ranges::none_of(local.shard_members(), may_have_copy);
+  return (!named || is_gone_or_replaced(local, named->node)) &&
+         std::ranges::none_of(local.shard_members(), may_have_copy);
 }
 
 bool was_away(const LocalNode& local) {

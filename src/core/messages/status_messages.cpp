@@ -81,6 +81,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"refuses-writes", &Facts::refuses_writes, flag()},
                             Field{"gives-way", &Facts::gives_way, flag()},
                             Field{"follows", &Facts::follows, flag()},
+                            Field{"orphan", &Facts::is_orphan, flag()},
                             Field{"refusal", &Facts::refusal, word, Rule::lenient},
                             Field{"outage", &Facts::outage, word, Rule::lenient},
                             Field{"voters", &Facts::voters, voters},

@@ -68,6 +68,7 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   DataVersion version{};            // of its data; older releases send none
   bool follows = false;             // It replicates from a primary of another cluster.
   std::uint64_t follow_lag_ms = 0;  // Its copy is less old than this; 0 if that is not known.
+  bool is_orphan = false;           // Its log names a primary that has left the shard.
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 

@@ -50,8 +50,10 @@ std::string why_no_failover(const Cluster& cluster) {
 
 std::string why_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
-  const auto gone = list(finding.nodes),
-             is = std::string(finding.nodes.size() > 1 ? " are" : " is") + " down or cut off";
+  const auto gone =
+      finding.nodes.empty()
+          ? "nobody leads it"
+          : list(finding.nodes) + (finding.nodes.size() > 1 ? " are" : " is") + " down or cut off";
   switch (finding.cause) {
     case Cause::no_majority:
     case Cause::no_witness:
@@ -59,15 +61,14 @@ std::string why_down(const Cluster& cluster, const Finding& finding) {
       const auto missing = list(missing_voters(cluster, shard));
       return "most of its voters do not answer" + (missing.empty() ? "" : " (" + missing + ")");
     }
-    case Cause::no_replica: return gone + is + " and has no replica";
-    case Cause::no_failover: return gone + is + ", and " + why_no_failover(cluster);
+    case Cause::no_replica: return gone + " and has no replica";
+    case Cause::no_failover: return gone + ", and " + why_no_failover(cluster);
     case Cause::no_recent_copy:
-      return gone + is + ", and no replica has a copy that is recent enough to take over";
-    case Cause::no_primary: return gone + is;
-    case Cause::failing_over:
-      return (gone.empty() ? "nobody leads it" : gone + is) + ", a replica is about to take over";
+      return gone + ", and no replica has a copy that is recent enough to take over";
+    case Cause::no_primary: return gone;
+    case Cause::failing_over: return gone + ", a replica is about to take over";
     case Cause::not_serving: return shard.primary()->address + " is alive and does not serve";
-    default: return gone.empty() ? "no primary is known" : gone + is + ", and nobody of the shard answers";
+    default: return gone.empty() ? "no primary is known" : gone + ", and nobody of the shard answers";
   }
 }
 
@@ -206,7 +207,9 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
       return "it waits for a forgotten server, which may have had confirmed writes; to serve without them: " +
              command_of(*waiting);
     if (waiting->awaited.empty())
-      return "look again in 10 s; if it stays so, its voters have been forgotten: " + command_of(*waiting);
+      return std::string("look again in 10 s; if it stays so, its ") +
+             (waiting->two_primaries ? "voters have" : "primary has") +
+             " been forgotten: " + command_of(*waiting);
     std::vector<const Node*> awaited;
     for (const auto& one : waiting->awaited) awaited.push_back(one.node);
     return start_again(list(awaited, finding.cause == Cause::not_serving ? " and " : " or ")) +

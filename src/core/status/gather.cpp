@@ -186,6 +186,7 @@ Facts own_facts(const Components& c) {
   for (const auto& id : c.local.view.members_of(c.local.shard())) {
     if (const auto offset = c.local.view.offset(id); offset && offset->may_stand) facts.heirs.push_back(id);
   }
+  facts.is_orphan = c.local.is_replica_role() && !c.local.view.is_peer(c.local.log.primaryship()->node);
   facts.keys = report.keys;
   facts.follows = c.cutover.following.is_follower();
   if (const auto lag = c.cutover.following.lag(c.local.clock.now))
@@ -247,6 +248,8 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });
+    // Gossip takes the only member of a shard for its primary.
+    if (const auto& first = shard.nodes.front().facts; first && first->is_orphan) shard.has_primary = false;
     if (const auto* last = c.local.view.global().value(failover_key(id)))
       shard.failover = decode_event(*last);
     if (const auto* last = c.local.view.global().value(dropped_key(id))) shard.dropped = decode_event(*last);

@@ -79,6 +79,7 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
     case Cause::no_recent_copy:
       nodes = finding.nodes;
       waiting.survivor = best_survivor(shard, false);
+      awaits_somebody = waiting.survivor != nullptr && waiting.survivor->facts->is_orphan;
       break;
     case Cause::not_serving:
       waiting.survivor = best_survivor(shard, true);
