@@ -51,8 +51,10 @@ bool keeps_keys(const Shard& shard) {
 std::string way_to_assign(const Cluster& cluster) {
   if (cluster.policy.has_one_shard) {
     if (cluster.set_waits.empty()) {
-      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if all of its former "
-             "servers are forgotten, begin anew: " +
+      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if this server was "
+             "removed from a set that still runs, add a server of that set to swim.seeds and restart it; "
+             "only if "
+             "the set is lost with all of its servers, begin anew: " +
              add_slots(founder(cluster), cluster.unowned());
     }
     if (cluster.shards.size() == 1 && !contact(cluster).arbiter)
