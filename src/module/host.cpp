@@ -85,8 +85,7 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
              if (engine_.followers.says(client, what, value)) confirmations_.answered();
            },
            [this](std::string_view key) { return held_.arrives(key); },
-           [this] { return graceful_.state() == GracefulEnd::State::handing_over; },
-           [this] { announce_script(); },
+           [this] { return graceful_.state() != GracefulEnd::State::running; }, [this] { announce_script(); },
            [this](core::Slot slot) { return listings_.all_keys(slot, runtime::instant_now()); },
            [this](core::Slot slot) {
              if (confirmations_.watches() && !situation_.native_replica) confirmations_.wrote(slot);

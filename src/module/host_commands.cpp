@@ -83,8 +83,7 @@ void Host::stop_serving(bool failover_asked) {
 }
 
 bool Host::abort_shutdown() {
-  if (graceful_.state() != GracefulEnd::State::handing_over) return false;
-  graceful_.stay();
+  if (!graceful_.abort()) return false;
   core_.cancel_graceful_end(runtime::instant_now());
   loop_.wake();
   return true;

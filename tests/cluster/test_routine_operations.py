@@ -366,6 +366,19 @@ def test_a_shutdown_that_waits_for_a_sync_can_be_aborted():
     still_serves(primary)
 
 
+def test_no_handover_follows_a_shutdown_that_was_aborted_while_it_waited_for_a_lagging_replica():
+    data = ready_set(2, 1)
+    primary, (replica,) = data.primary(), data.replicas()
+    primary.call("CONFIG", "SET", "shutdown-timeout", 600)
+    replica.call("CLIENT", "PAUSE", 600_000, "WRITE")
+    primary.call("SET", "late", "write")
+    primary.terminate()
+    wait_until(lambda: "Waiting for replicas before" in primary.log(), "the server waits")
+    equal(primary.call("SHUTDOWN", "ABORT"), "OK", "SHUTDOWN ABORT")
+    replica.call("CLIENT", "UNPAUSE")
+    still_serves(primary)
+
+
 def test_status_is_not_ok_while_the_only_replica_cannot_log_in():
     data = ready_set(2, 1)
     primary, (replica,) = data.primary(), data.replicas()

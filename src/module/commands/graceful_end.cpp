@@ -135,6 +135,14 @@ void GracefulEnd::finish(Instant now) {
   call_server_handler(SIGTERM);
 }
 
+bool GracefulEnd::abort() {
+  if (state_ == State::running) return false;
+  if (state_ == State::leaving && Reply(api_, api_.Call(ctx_, "SHUTDOWN", "c", "ABORT")).failed())
+    return false;
+  stay();
+  return true;
+}
+
 void GracefulEnd::stay() {
   state_ = State::running;
   signal_.store(0);

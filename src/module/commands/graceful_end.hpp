@@ -59,7 +59,8 @@ class GracefulEnd {
   }
   // Lets the server end by its own handler, as its cron does it.
   void finish(Instant now);
-  void stay();  // The shutdown was refused or aborted.
+  void stay();   // The shutdown was refused or aborted.
+  bool abort();  // It returns false if no shutdown is in progress.
 
  private:
   void start(Instant now);

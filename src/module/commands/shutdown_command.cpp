@@ -29,7 +29,7 @@ bool before_shutdown(Filter& filter, const Call& call) {
   // Nothing can be handed over during a slow script or a load, and the server would not end before they do.
   const bool is_free = !filter.inner.user_script_runs() && !filter.situation.loading;
   const bool can_hand_over = is_free && !call.client.in_transaction;
-  const bool aborts = words.size() == 1 && call.arguments.has(1, "abort") && filter.hooks.is_handing_over();
+  const bool aborts = words.size() == 1 && call.arguments.has(1, "abort") && filter.hooks.is_shutting_down();
   if (safe && !force && shutdown_is_unsafe(filter.table)) {
     filter.replacement.refuse(call, refused);
   } else if (can_hand_over && (aborts || shutdown_hands_over(words))) {

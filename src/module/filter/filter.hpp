@@ -42,7 +42,7 @@ class Filter {
     std::function<bool(core::Slot, bool write)> lets_through;
     std::function<void(std::uint64_t client, std::string_view what, std::string_view value)> follower_says;
     std::function<bool(std::string_view)> arrives;  // this key
-    std::function<bool()> is_handing_over;  // before a shutdown, of which the server knows nothing yet
+    std::function<bool()> is_shutting_down;         // The server itself may know nothing of it yet.
     std::function<void()> script_may_begin;
     std::function<std::vector<std::string>(core::Slot)> keys_of_slot;
     std::function<void(core::Slot)>
