@@ -70,7 +70,7 @@ class Worker:
             in_transaction = replies[-1] if isinstance(replies[-1], list) else []
             watches = commands[0][0] == "WATCH"  # The transaction may run even if WATCH was refused.
             error = next((r for r in [*replies[watches:], *in_transaction] if isinstance(r, RespError)), None)
-            if error is None and watches and replies[-1] is None:
+            if error is None and commands[-1] == ["EXEC"] and replies[-1] is None:
                 return REFUSED, "the watch has failed", sent, replied, address
             if error is None:
                 if not asking:

@@ -52,7 +52,8 @@ class Jobs(Subject):
         super().__init__("lifecycle", slot)
         self.added, self.draining, self.has_modules = 0, False, deployment.search == "yes"
         # A write inside a command that is declared as a read is not confirmed.
-        self.callers = (["ODD.SOON"] + ["ODD.NOW"] * (deployment.confirmed == "no")) * self.has_modules
+        self.callers = (["ODD.SOON", "ODD.TIMER"] + ["ODD.NOW"] * (deployment.confirmed == "no")) * self.has_modules
+        self.has_databases = not deployment.shards
         self.mailbox = f"{self.key}:mailbox"  # Clients wait for it in another module, and leave.
 
     def abandon_a_wait(self, worker):
@@ -66,14 +67,21 @@ class Jobs(Subject):
     def change_connection(self, worker):
         """With NO-TOUCH, and after a login by another module, commands take other paths through the filter."""
         changes = [["CLIENT", "NO-TOUCH", "on"], ["CLIENT", "NO-TOUCH", "off"], ["TOUCH", self.key]]
-        logins = [[login, "default", self.key] for login in ("ODD.LOGIN", "ODD.LATELOGIN")]
+        logins = [["ODD.LOGIN", "default", self.key], ["ODD.LATELOGIN", "default", self.key], ["ODD.LOGOUT", self.key]]
         worker.ask(self.key, [worker.rng.choice(changes + logins * self.has_modules)])
+
+    def watch_in_another_database(self, worker):
+        """The key may or may not have expired when the next transaction runs."""
+        write = ["SET", self.key, "watched", "PX", worker.rng.choice((1, 50, 300))]
+        worker.ask(self.key, [["SELECT", 1], write, ["WATCH", self.key], ["SELECT", 0]])
 
     def step(self, worker):
         if self.has_modules and worker.rng.random() < 0.05:
             self.abandon_a_wait(worker)
         if worker.rng.random() < 0.1:
             self.change_connection(worker)
+        if self.has_databases and not self.draining and worker.rng.random() < 0.1:
+            self.watch_in_another_database(worker)
         look = self.do(worker, "look", None, ["EVAL", self.LOOK, 1, self.key], result=lambda replies: set(map(int, replies[0])))
         if look.outcome != DONE:
             return

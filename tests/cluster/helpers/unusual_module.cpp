@@ -18,6 +18,7 @@
 //   ODD.POP key                  waits for an element of a list, and is not declared as blocking
 //   ODD.BPOP key                 the same, but it is declared as blocking
 //   ODD.SOON command key word... blocks for a few milliseconds, and calls the command only when it replies
+//   ODD.TIMER command key word...  blocks for a few milliseconds, and calls the command from a timer, which has no client
 //   ODD.NOW command key word...  is declared as a read, and calls the command at once
 //   ODD.LOGOUT key               a write that closes its own client
 //   ODD.LEFT                     how many clients have disconnected from ODD.SETLATE, ODD.POP or ODD.BPOP
@@ -49,7 +50,7 @@ std::vector<std::string> texts_of(String** words, int count) {
   return texts;
 }
 
-int call_and_reply(Ctx* ctx, const std::vector<std::string>& texts) {
+CallReply* call_texts(Ctx* ctx, const std::vector<std::string>& texts) {
   const bool replicates = texts.front() == "!";
   const std::size_t first = replicates ? 1 : 0;
   std::vector<String*> words;
@@ -57,9 +58,14 @@ int call_and_reply(Ctx* ctx, const std::vector<std::string>& texts) {
     words.push_back(ValkeyModule_CreateString(nullptr, texts[i].data(), texts[i].size()));
   CallReply* reply =
       ValkeyModule_Call(ctx, texts[first].c_str(), replicates ? "v!E" : "vE", words.data(), words.size());
+  for (String* word : words) ValkeyModule_FreeString(nullptr, word);
+  return reply;
+}
+
+int call_and_reply(Ctx* ctx, const std::vector<std::string>& texts) {
+  CallReply* reply = call_texts(ctx, texts);
   ValkeyModule_ReplyWithCallReply(ctx, reply);
   ValkeyModule_FreeCallReply(reply);
-  for (String* word : words) ValkeyModule_FreeString(nullptr, word);
   return 0;
 }
 
@@ -154,6 +160,37 @@ int call_soon(Ctx* ctx, String**, int) {
   constexpr long long delay_ms = 10;
   if (BlockedClient* client = ValkeyModule_BlockClient(ctx, call_with_key, nullptr, nullptr, 0))
     ValkeyModule_CreateTimer(ctx, delay_ms, unblock, client);
+  return 0;
+}
+
+struct TimedCall {
+  std::vector<std::string> texts;
+  BlockedClient* client = nullptr;
+  bool has_succeeded = false;
+};
+
+void run_timed_call(Ctx* ctx, void* data) {
+  constexpr int error = 1;
+  auto* call = static_cast<TimedCall*>(data);
+  CallReply* reply = call_texts(ctx, call->texts);
+  call->has_succeeded = ValkeyModule_CallReplyType(reply) != error;
+  ValkeyModule_FreeCallReply(reply);
+  ValkeyModule_UnblockClient(call->client, call);
+}
+
+int call_from_timer(Ctx* ctx, String** words, int count) {
+  constexpr long long delay_ms = 10;
+  const auto reply = [](Ctx* later, String**, int) {
+    return static_cast<TimedCall*>(ValkeyModule_GetBlockedClientPrivateData(later))->has_succeeded
+               ? ValkeyModule_ReplyWithSimpleString(later, "OK")
+               : ValkeyModule_ReplyWithError(later, "TRYAGAIN the call was refused");
+  };
+  const auto release = [](Ctx*, void* call) { delete static_cast<TimedCall*>(call); };
+  if (BlockedClient* client = ValkeyModule_BlockClient(ctx, reply, nullptr, release, 0)) {
+    auto* call = new TimedCall{texts_of(words, count), client};
+    call->texts.front() = "!";
+    ValkeyModule_CreateTimer(ctx, delay_ms, run_timed_call, call);
+  }
   return 0;
 }
 
@@ -285,6 +322,7 @@ EXPORTED int ValkeyModule_OnLoad(Ctx* ctx, String** words, int count) {
   ValkeyModule_CreateCommand(ctx, "odd.pop", pop, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.bpop", pop, "write blocking", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.soon", call_soon, "write", 2, 2, 1);
+  ValkeyModule_CreateCommand(ctx, "odd.timer", call_from_timer, "write", 2, 2, 1);
   ValkeyModule_CreateCommand(ctx, "odd.now", call_with_key, "readonly", 2, 2, 1);
   ValkeyModule_CreateCommand(ctx, "odd.logout", log_out, "write", 1, 1, 1);
   ValkeyModule_CreateCommand(ctx, "odd.flags", tell_flags, "write", 1, 1, 1);
