@@ -22,14 +22,15 @@ class Expected:
     def verdict(self, version, lines, found):
         """on, end, or None: nobody expects it."""
         connection = found.where if any(line.connection == found.where for line in lines) else lines[-1].connection
-        before = [str(line) for line in lines[:-1] if line.connection == connection or "PAUSE" in line.words] or [""]
+        of_sender = [line for line in lines[:-1] if line.connection == lines[-1].connection and "MONITOR" in line.words]
+        before = [str(line) for line in lines[:-1] if line.connection == connection or "PAUSE" in line.words or line in of_sender]
         last = Line(lines[-1].connection, found.words)
         for number, (server, line, earlier, replies, then) in enumerate(self.rows):
             if (
                 server.search(version)
                 and line.search(str(last))
                 and replies.fullmatch(f"{found.native}\n{found.module}")
-                and any(earlier.search(text) for text in before)
+                and any(earlier.search(text) for text in before or [""])
             ):
                 self.used[number] += 1
                 return then
