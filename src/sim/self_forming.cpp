@@ -100,26 +100,38 @@ class Forming {
     pass(seconds(30));                 // until every shard has the voters that it should
     auto node = any();
     while (machines_ == 2 && cluster_.serves(node)) node = any();  // the only voter
+    lose_disk(node);
+    expect("a server that lost its disk finds a place");
+  }
+
+  void lose_disk(NodeIndex node) {
+    steady_.clear();
     cluster_.crash(node);
     cluster_.wipe_disk(node);
     pass(seconds(2));
     StartOptions empty;
     empty.with_data = false;
     cluster_.restart(node, empty);
-    expect("a server that lost its disk finds a place");
   }
 
   // Who stays serves its clients all the time.
   void grow_and_shrink() {
     for (NodeIndex node = 0; node < cluster_.size(); ++node) steady_.insert(node);
     const auto of_a_shard = static_cast<std::size_t>(1 + world_.replicas);
+    is_growing_undisturbed_ = world_.replicas == 0 || rng_.below(2) == 0;
     for (std::size_t i = 0; i < of_a_shard; ++i) {
       cluster_.add_node();
       pass(milliseconds(static_cast<std::int64_t>(rng_.below(5'000))));
     }
     machines_ += of_a_shard;
     ++world_.shards;
+    if (!is_growing_undisturbed_) {
+      pass(milliseconds(static_cast<std::int64_t>(rng_.below(12'000))));
+      lose_disk(static_cast<NodeIndex>(cluster_.size() - 1 - rng_.below(of_a_shard)));
+    }
     if (!expect("more servers are one more shard")) return;
+    if (!std::exchange(is_growing_undisturbed_, false))
+      pass(seconds(60));  // The lost server is forgotten by then.
     const auto shard = cluster_.shard_of(any());
     for (NodeIndex node = 0; node < cluster_.size(); ++node) {
       if (cluster_.shard_of(node) != shard) continue;
@@ -260,12 +272,26 @@ class Forming {
             "refuses its clients while shards come and go: " + routing.down_reason);
     }
     for (NodeIndex a = 0; a < cluster_.size(); ++a) {
+      if (is_growing_undisturbed_ && serves_without_its_replicas(a))
+        cluster_.oracle().violations.add("copies", node_name(a), cluster_.now(),
+                                         "serves slots before its replicas are in sync");
       for (NodeIndex b = 0; b < a && cluster_.serves(a); ++b) {
         if (cluster_.serves(b) && serve_one_slot(a, b))
           cluster_.oracle().violations.add("I24", node_name(a), cluster_.now(),
                                            "serves a slot that " + node_name(b) + " serves");
       }
     }
+  }
+
+  bool serves_without_its_replicas(NodeIndex primary) {
+    if (!cluster_.serves(primary) || !serve_one_slot(primary, primary)) return false;
+    std::int64_t linked = 0;
+    for (NodeIndex node = 0; node < cluster_.size(); ++node) {
+      if (cluster_.node(node).alive() && cluster_.shard_of(node) == cluster_.shard_of(primary) &&
+          cluster_.node(node).engine().report(cluster_.now()).link_up)
+        ++linked;
+    }
+    return linked < world_.replicas;
   }
 
   bool serve_one_slot(NodeIndex a, NodeIndex b) {
@@ -284,7 +310,7 @@ class Forming {
   RunResult made_;
   WorldTime whole_since_;
   std::string missing_;
-  bool made_whole_ = false;
+  bool made_whole_ = false, is_growing_undisturbed_ = false;
   std::set<NodeId> forgotten_;  // No server may list these as members.
   std::set<NodeIndex> away_;    // on purpose
   std::set<NodeIndex> steady_;  // neither new nor away, while the cluster grows and shrinks

@@ -27,12 +27,13 @@ def address(server):
     return f"{server.host}:{server.port}"
 
 
-def pods(count, started, shards, **settings):
+def pods(count, started, shards, zones="", **settings):
     """The servers are named as in a StatefulSet."""
     config = NO_DELAY | {"swim.shards": shards, "swim.rebalance": "yes"}
     cluster = Cluster(count, config=config | {f"swim.{name.replace('_', '-')}": value for name, value in settings.items()})
     for number, server in enumerate(cluster):
         server.config |= {"swim.seeds": address(cluster[0]), "cluster-announce-hostname": f"valkey-{number + 6}"}
+        server.config |= {"availability-zone": zones[number % len(zones)]} if zones else {}
     for server in cluster[:started]:
         server.start()
     wait_until(lambda: cluster[0].cluster_info()["cluster_state"] == "ok", "the cluster has formed", 90)
@@ -83,8 +84,8 @@ def test_a_new_shard_gets_the_functions_and_waits_for_its_replica():
         return next((server for server in cluster[2:] if "Delay next BGSAVE" in server.log()), None)
 
     new = wait_until(waiting_primary, "the new shard has a replica without data", 90)
-    new.runs_longer_than(8, "the other shard has had the time to give more slots")
-    equal([len(slots) for owner, _, slots in cluster.shards() if owner is new], [1], "the slots of the new shard")
+    new.runs_longer_than(8, "the other shard has had the time to give slots")
+    equal(new.cluster_info()["cluster_size"], "1", "the shards with slots")
     for server in cluster[2:]:
         server.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
     scale(primary, "--shards", 1, "--drain", *map(address, cluster[:2]))
@@ -114,6 +115,18 @@ def test_the_servers_that_stay_may_be_spread_over_all_shards():
     unsaved = {server.fields("INFO", "persistence")["rdb_changes_since_last_save"] for server in cluster.running()}
     equal(unsaved, {"0"}, "changes that are in no dump")
     check_served(cluster.running(), keys, 1)
+
+
+def test_shards_still_span_two_zones_after_a_scale_down():
+    cluster = pods(6, 6, shards=3, zones="abc")
+    zone_of = {server: server.config["availability-zone"] for server in cluster}
+    shards = [[primary, *replicas] for primary, replicas, _ in cluster.shards()]
+    # Only the two servers of zone a stay from their shards, and they must not end up together.
+    drained = [server for shard in shards if "a" in map(zone_of.get, shard) for server in shard if zone_of[server] != "a"]
+    scale(cluster[0], "--shards", 2, "--drain", *map(address, drained))
+    cluster.kill(drained)
+    equal([len({zone_of[server] for server in (primary, *replicas)}) for primary, replicas, _ in cluster.shards()], [2, 2],
+          "the zones of each shard")
 
 
 @pytest.mark.parametrize("replicas", [0, 1])

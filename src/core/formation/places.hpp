@@ -18,7 +18,4 @@ std::size_t grants_needed(std::size_t shards, std::size_t replicas, std::size_t 
 
 SlotRange dealt_range(std::size_t index, std::size_t shards);
 
-// Spread over hosts, then over zones. The first server is always among them.
-std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards);
-
 }  // namespace vswim::core

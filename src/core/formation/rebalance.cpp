@@ -1,9 +1,9 @@
 #include "core/formation/rebalance.hpp"
 
+#include "base/mutation.hpp"
 #include "core/data/destruction.hpp"
-#include "core/formation/places.hpp"
-#include "core/formation/surplus.hpp"
 #include "core/placement/picture.hpp"
+#include "core/placement/shard_count.hpp"
 
 namespace vswim::core {
 
@@ -14,14 +14,6 @@ constexpr Duration quiet_time = seconds(5);  // More servers may be on their way
 
 std::size_t replicas_per_shard(const LocalNode& local) {
   return static_cast<std::size_t>(local.settings.replicas);
-}
-
-// Returns as many of the spare servers as can get all their replicas.
-std::vector<ShardId> new_shards(const LocalNode& local, const Picture& picture) {
-  const auto needed = plan_replicas(picture, replicas_per_shard(local), 1);
-  auto spare = picture.free;
-  std::erase_if(spare, [&](const PlacedServer& server) { return needed.contains(server.id); });
-  return choose_primaries(spare, spare.size() / (1 + replicas_per_shard(local)));
 }
 
 std::vector<ShardSlots> slots_of_shards(const LocalNode& local, const Picture& picture) {
@@ -44,29 +36,9 @@ std::vector<ShardSlots> take_surplus(const LocalNode& local, const Picture& pict
   return surplus;
 }
 
-// Servers become replicas only of a shard that has slots, and confirmed writes need a replica. So a new shard gets one slot first,
-// and the others when its replicas have their data.
-std::vector<SlotMove> postpone_until_replicated(const LocalNode& local, const Picture& picture,
-                                                std::vector<SlotMove> moves) {
-  if (replicas_per_shard(local) == 0) return moves;
-  std::set<ShardId> waiting, joined;
-  for (const auto& [server, shard] : plan_replicas(picture, replicas_per_shard(local), 1))
-    joined.insert(shard);
-  for (const auto& shard : picture.shards) {
-    const bool is_whole =
-        !joined.contains(shard.shard) && std::ranges::all_of(shard.members, &PlacedServer::has_data);
-    if (!is_whole && local.slots_of(shard.shard).count() == 1) waiting.insert(shard.shard);
-  }
-  for (auto& move : moves) {
-    if (waiting.contains(move.to)) {
-      move.slots.reset();
-    } else if (local.slots_of(move.to).none()) {
-      move.slots = SlotSet().set(move.slots._Find_first());
-      waiting.insert(move.to);
-    }
-  }
-  std::erase_if(moves, [](const SlotMove& move) { return move.slots.none(); });
-  return moves;
+bool has_all_copies(const LocalNode& local, const PlacedShard& shard) {
+  return shard.members.size() > replicas_per_shard(local) &&
+         std::ranges::all_of(shard.members, &PlacedServer::has_data);
 }
 
 bool all_serve(const LocalNode& local, const Picture& picture) {
@@ -89,8 +61,7 @@ bool Rebalance::give(const std::vector<SlotMove>& moves, const std::string& reas
   if (gifts.empty()) return false;
   s_.write = exports_.begin(gifts, std::nullopt);
   s_.gave_at = now_;
-  const auto is_first_slot = [&](const SlotGift& gift) { return gift.slots.count() == 1; };
-  s_.retry_at = now_ + (std::ranges::all_of(gifts, is_first_slot) ? quiet_time : retry_delay);
+  s_.retry_at = now_ + retry_delay;
   return true;
 }
 
@@ -100,17 +71,22 @@ void Rebalance::tick() {
   const auto picture = picture_of(local_);
   auto sharers = slots_of_shards(local_, picture);
   const auto surplus = take_surplus(local_, picture, sharers);
-  for (const auto& shard : new_shards(local_, picture)) sharers.push_back({shard, {}});
-  std::set<ShardId> shards;
-  for (const auto& one : sharers) shards.insert(one.shard);
-  if (std::exchange(s_.sharers, shards) != shards || !all_serve(local_, picture)) s_.sharers_since = now_;
+  std::map<ShardId, bool> may_receive;
+  for (const auto& one : sharers) may_receive[one.shard] = true;
+  for (const auto& shard : new_shards(local_, picture)) {
+    sharers.push_back({shard.shard, {}});
+    may_receive[shard.shard] = has_all_copies(local_, shard) || !VSWIM_RULE(replicas_before_slots);
+  }
+  if (std::exchange(s_.may_receive, may_receive) != may_receive || !all_serve(local_, picture))
+    s_.sharers_since = now_;
   const bool are_slots_moving =
       !log_.exports().empty() || local_.has_open_import() ||
       std::ranges::any_of(table_.mode, [](SlotMode mode) { return mode != SlotMode::stable; });
-  if (changes_.may_move() && !are_slots_moving &&
-      now_ >= std::max(s_.retry_at, s_.sharers_since + quiet_time))
-    give(postpone_until_replicated(local_, picture, plan_slot_moves(sharers, surplus)),
-         "rebalancing: slots ");
+  if (!changes_.may_move() || are_slots_moving || now_ < std::max(s_.retry_at, s_.sharers_since + quiet_time))
+    return;
+  auto moves = plan_slot_moves(sharers, surplus);
+  std::erase_if(moves, [&](const SlotMove& move) { return !may_receive.at(move.to); });
+  give(moves, "rebalancing: slots ");
 }
 
 bool Rebalance::is_giving() const {

@@ -1,4 +1,4 @@
-// With swim.rebalance, there are as many shards as the servers suffice for. Free servers get slots when they make up a whole shard.
+// With swim.rebalance, there are as many shards as the servers suffice for. A new shard gets slots when its replicas are in sync.
 // A shard that is one too many gives its slots away, and so does the last server of a shard before it stops. All primaries compute
 // the same moves, and each begins its own as by CLUSTER MIGRATESLOTS.
 #pragma once
@@ -30,7 +30,7 @@ class Rebalance : Component {
   const PrimaryChanges& changes_;
   Exports& exports_;
   struct State {
-    std::set<ShardId> sharers;  // the shards that should have slots
+    std::map<ShardId, bool> may_receive;  // It lists the shards that should have slots.
     Instant sharers_since{}, gave_at = Instant::long_ago(), retry_at = Instant::long_ago();
     Ticket write;
     std::optional<Emptying> emptying;

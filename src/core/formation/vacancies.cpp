@@ -1,8 +1,7 @@
 #include "core/formation/vacancies.hpp"
 
-#include "core/formation/surplus.hpp"
 #include "core/node/peers.hpp"
-#include "core/placement/picture.hpp"
+#include "core/placement/shard_count.hpp"
 
 namespace vswim::core {
 
@@ -10,13 +9,10 @@ std::optional<ShardId> Vacancies::planned_shard() {
   constexpr Duration turn_of_others =
       seconds(10);  // A server that seems to be free may have keys, or other settings.
   constexpr Duration restart_time = seconds(5);
-  auto picture = picture_of(local_);
-  const auto surplus = surplus_shards(local_, picture);
-  std::erase_if(picture.shards, [&](const PlacedShard& shard) { return surplus.contains(shard.shard); });
-  const auto plan = plan_replicas(picture, static_cast<std::size_t>(settings_.replicas), 1);
+  const auto plan = places_of_free_servers(local_);
   const auto own = plan.find(local_.self());
-  s_.unplaced_since =
-      own != plan.end() || plan.empty() ? Instant::never() : std::min(s_.unplaced_since, now_);
+  const bool is_unplaced = own == plan.end() && !plan.empty() && !is_in_new_shard(local_);
+  s_.unplaced_since = is_unplaced ? std::min(s_.unplaced_since, now_) : Instant::never();
   const auto chosen = now_ >= s_.unplaced_since + turn_of_others ? plan.begin() : own;
   const auto place = chosen == plan.end() ? std::nullopt : std::optional(chosen->second);
   if (std::exchange(s_.place, place) != place) s_.place_since = now_;
@@ -24,10 +20,10 @@ std::optional<ShardId> Vacancies::planned_shard() {
   const auto may_return = [&](const NodeId& node) {
     return !view_.is_alive(node) && !replacement_of(local_, *view_.member(node));
   };
-  return place && now_ < s_.place_since + restart_time &&
-                 std::ranges::any_of(view_.members_of(*place), may_return)
-             ? std::nullopt
-             : place;
+  if (!place || now_ >= s_.place_since + restart_time) return place;
+  // A new shard may get another primary while servers are still arriving.
+  const bool is_new = local_.slots_of(*place).none();
+  return is_new || std::ranges::any_of(view_.members_of(*place), may_return) ? std::nullopt : place;
 }
 
 void Vacancies::fill() {

@@ -1,5 +1,5 @@
 // Takes a server with swim.drain out of its shard, once the other members are enough without it. A primary hands over first.
-// Placement does not count such a server, so its shard is either given a replacement or dissolved (formation/surplus.hpp).
+// Placement does not count such a server, so its shard is either given a replacement or dissolved (shard_count.hpp).
 #pragma once
 
 #include "core/failover/primary_changes.hpp"

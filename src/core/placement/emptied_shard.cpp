@@ -1,5 +1,7 @@
 #include "core/placement/emptied_shard.hpp"
 
+#include "core/placement/shard_count.hpp"
+
 namespace vswim::core {
 
 namespace {
@@ -14,7 +16,7 @@ bool has_its_primary(const LocalNode& local) {
 
 // The primary is free once it is alone in its shard.
 void EmptiedShard::become_free() {
-  if (!has_its_primary(local_) || !shard_is_empty(local_)) since_ = now_;
+  if (!has_its_primary(local_) || !shard_is_empty(local_) || is_in_new_shard(local_)) since_ = now_;
   if (now_ < since_ + turn_of_replicas) return;
   out_.notice("this shard has no slots: leaving it, to be of use elsewhere");
   changes_.relocation.leave();

@@ -6,11 +6,17 @@ namespace {
 
 PlacedServer placed(const LocalNode& local, const contract::Member& member) {
   const auto host = member.address.has_ip() ? member.address.ip_text() : "";
+  const bool may_take_over = !local.says(member.id, &NodeInfo::no_failover);
   if (member.id == local.self())
-    return {member.id, member.shard, host, local.settings.availability_zone, !local.lacks_data()};
+    return {member.id,           member.shard, host, local.settings.availability_zone,
+            !local.lacks_data(), may_take_over};
   const auto* info = local.view.info(member.id);
-  return {member.id, member.shard, host, info == nullptr ? "" : info->zone,
-          info != nullptr && info->health == "online"};
+  return {member.id,
+          member.shard,
+          host,
+          info == nullptr ? "" : info->zone,
+          info != nullptr && info->health == "online",
+          may_take_over};
 }
 
 }  // namespace
@@ -26,12 +32,16 @@ std::vector<PlacedServer> healthy_servers(const LocalNode& local) {
 Picture picture_of(const LocalNode& local) {
   Picture picture;
   const auto owners = local.shards_with_slots();
+  const auto& settings = local.settings;
+  const bool replicas_migrate =
+      settings.allow_replica_migration && settings.migration_barrier <= settings.replicas;
   for (const auto& [shard, members] : local.view.shards()) {
     PlacedShard known{shard, {}, local.view.primary_of(shard)};
     bool is_alive = false;
     for (const auto& node : members) {
       if (local.view.is_alive(node)) {
         is_alive = true;
+        known.can_wait |= replicas_migrate && local.is_draining(node);
         if (!local.is_draining(node)) known.members.push_back(placed(local, *local.view.member(node)));
         continue;
       }

@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "core/placement/picture.hpp"
+#include "core/placement/shard_count.hpp"
 
 namespace vswim::core {
 
@@ -106,10 +107,13 @@ bool ReplicaMigration::binds(const Consent& consent, const NodeId& requester) co
 }
 
 bool ReplicaMigration::may_leave(const NodeId& node) const {
+  // A replica that never takes over is a copy, but it confirms no writes.
+  const bool any_copy_counts = settings_.shards != 0 && settings_.confirming_replicas == 0;
   const auto remaining = std::ranges::count_if(local_.reachable_peers(), [&](const NodeId& peer) {
     const auto* info = view_.info(peer);
     return peer != node && info != nullptr && !info->draining && info->health == "online" &&
-           view_.offset(peer).value_or(OffsetRegister{}).may_stand;
+           (view_.offset(peer).value_or(OffsetRegister{}).may_stand ||
+            (any_copy_counts && info->no_failover));
   });
   return !binds(s_.leaving, node) && static_cast<std::size_t>(remaining) >= barrier(settings_);
 }
@@ -119,8 +123,15 @@ bool ReplicaMigration::is_wanted(const NodeId& node) const {
   const auto staying = std::ranges::count_if(local_.shard_members(), [&](const NodeId& member) {
     return view_.is_alive(member) && !local_.is_draining(member);
   });
-  const bool has_room = !another_comes && static_cast<std::size_t>(staying) <= wanted_replicas(settings_);
-  return log_.slots().owns_any() && policy_.accepts_replica(node, has_room);
+  const bool has_slots = log_.slots().owns_any();
+  const bool has_room = has_slots && static_cast<std::size_t>(staying) <= wanted_replicas(settings_);
+  const auto is_planned = [&] {
+    return settings_.shards != 0 &&
+           std::ranges::any_of(places_of_free_servers(local_),
+                               [&](const auto& place) { return place.second == local_.shard(); });
+  };
+  return (has_slots || policy_.rebalances()) &&
+         policy_.accepts_replica(node, !another_comes && (has_room || is_planned()));
 }
 
 void ReplicaMigration::on_message(const NodeId& from, const MoveQuestion& request) {

@@ -14,7 +14,12 @@ using Plan = std::map<NodeId, ShardId>;
 
 // How badly a replica is placed: together with others of its shard it may be lost with them.
 std::size_t cost(const PlacedServer& server, const PlacedShard& shard) {
-  std::size_t cost = 0;
+  constexpr std::size_t without_primary = 100;
+  const auto may_be_primary = [&](const PlacedServer& one) {
+    return one.may_take_over || one.id == shard.primary;
+  };
+  std::size_t cost =
+      server.may_take_over || std::ranges::any_of(shard.members, may_be_primary) ? 0 : without_primary;
   for (const auto& member : shard.members) {
     if (!server.host.empty() && member.host == server.host) cost += 2;
     if (!server.zone.empty() && member.zone == server.zone) cost += 1;
@@ -49,13 +54,35 @@ bool swap_any(std::vector<PlacedServer>& servers, const std::vector<const Placed
   return swapped;
 }
 
+// A complete shard that gets another replica has one to spare, which then migrates to the vacant shard.
+const PlacedShard& first_stop(const PlacedServer& server, const PlacedShard& vacant, const Picture& picture,
+                              std::size_t replicas) {
+  for (const auto& shard : picture.shards) {
+    if (shard.members.size() != 1 + replicas) continue;
+    for (const auto& replica : shard.good_replicas()) {
+      if (cost(replica, vacant) >= cost(server, vacant)) continue;
+      auto rest = shard;
+      std::erase_if(rest.members, [&](const PlacedServer& member) { return member.id == replica.id; });
+      if (cost(replica, vacant) + cost(server, rest) < cost(server, vacant) + cost(replica, rest))
+        return shard;
+    }
+  }
+  return vacant;
+}
+
 Plan place_free_servers(const Picture& picture, std::size_t replicas) {
   const auto places = vacancies(picture.shards, replicas, picture.free.size());
   auto servers = picture.free;
   while (swap_any(servers, places)) {
   }
   Plan plan;
-  for (std::size_t i = 0; i < places.size(); ++i) plan[servers[i].id] = places[i]->shard;
+  // A server that is left over would fill the vacancy meanwhile, and the spare replica would never leave.
+  const bool all_are_needed = places.size() == servers.size();
+  for (std::size_t i = 0; i < places.size(); ++i) {
+    const auto& place = *places[i];
+    plan[servers[i].id] =
+        (all_are_needed && place.can_wait ? first_stop(servers[i], place, picture, replicas) : place).shard;
+  }
   return plan;
 }
 
@@ -83,12 +110,14 @@ std::size_t zones_of(const Donor& donor, const NodeId& without) {
 struct Offer {
   Donor* donor = nullptr;
   NodeId replica;
+  std::size_t cost = 0;
   bool same_zone = false;   // as the orphan's primary, or not known to be another
   bool loses_zone = false;  // the donor does
-  auto order() const { return std::tie(same_zone, loses_zone, replica); }
+  auto order() const { return std::tie(cost, same_zone, loses_zone, replica); }
 };
 
-std::optional<Offer> best_for(const std::string& zone, std::vector<Donor>& donors, std::size_t least) {
+std::optional<Offer> best_for(const PlacedShard& orphan, std::vector<Donor>& donors, std::size_t least) {
+  const auto zone = primary_zone(orphan);
   std::size_t most = 0;
   for (const auto& donor : donors) most = std::max(most, donor.replicas.size());
   if (most < least) return std::nullopt;
@@ -97,7 +126,8 @@ std::optional<Offer> best_for(const std::string& zone, std::vector<Donor>& donor
     if (donor.replicas.size() != most) continue;
     for (const auto& replica : donor.replicas) {
       const bool other = !replica.zone.empty() && !zone.empty() && replica.zone != zone;
-      const Offer offer{&donor, replica.id, !other, zones_of(donor, replica.id) < zones_of(donor, {})};
+      const Offer offer{&donor, replica.id, cost(replica, orphan), !other,
+                        zones_of(donor, replica.id) < zones_of(donor, {})};
       if (!best || offer.order() < best->order()) best = offer;
     }
   }
@@ -117,14 +147,37 @@ std::vector<Donor> donors_of(const Picture& picture) {
 
 }  // namespace
 
+bool PlacedShard::keeps_its_primary() const {
+  return std::ranges::find(members, primary, &PlacedServer::id) != members.end();
+}
+
 // Nobody leaves a shard whose primary is lost or draining.
 std::vector<PlacedServer> PlacedShard::good_replicas() const {
   std::vector<PlacedServer> good;
-  if (std::ranges::find(members, primary, &PlacedServer::id) == members.end()) return good;
+  if (!keeps_its_primary()) return good;
   for (const auto& member : members) {
     if (member.id != primary && member.has_data) good.push_back(member);
   }
   return good;
+}
+
+std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards) {
+  std::map<std::string, std::size_t> hosts, zones;
+  std::vector<const PlacedServer*> left;
+  left.reserve(servers.size());
+  for (const auto& server : servers) left.push_back(&server);
+  std::vector<ShardId> chosen;
+  while (chosen.size() < shards && !left.empty()) {
+    const auto order = [&](const PlacedServer* server) {
+      return std::tuple(server != servers.data(), hosts[server->host], zones[server->zone], server->id);
+    };
+    const auto best = std::ranges::min_element(left, {}, order);
+    ++hosts[(*best)->host];
+    ++zones[(*best)->zone];
+    chosen.push_back((*best)->shard);
+    left.erase(best);
+  }
+  return chosen;
 }
 
 Plan plan_replicas(const Picture& picture, std::size_t replicas, std::size_t barrier) {
@@ -135,7 +188,7 @@ Plan plan_replicas(const Picture& picture, std::size_t replicas, std::size_t bar
   };
   for (const auto& orphan : picture.shards) {
     if (!orphan.orphaned || is_served(orphan)) continue;
-    const auto best = best_for(primary_zone(orphan), donors, std::max<std::size_t>(barrier, 1) + 1);
+    const auto best = best_for(orphan, donors, std::max<std::size_t>(barrier, 1) + 1);
     if (!best) break;
     plan[best->replica] = orphan.shard;
     std::erase_if(best->donor->replicas, [&](const auto& replica) { return replica.id == best->replica; });

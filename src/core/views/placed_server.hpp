@@ -11,6 +11,7 @@ struct PlacedServer {
   ShardId shard;
   std::string host{}, zone{};  // empty: not known
   bool has_data = true;        // of its shard; false: readers would find nothing yet
+  bool may_take_over = true;
 };
 
 }  // namespace vswim::core
