@@ -46,6 +46,12 @@ void Imports::follow_replicas(const JobId& id, const ImportRegister& reg, Attemp
     std::tie(attempt.mark, attempt.mark_offset, attempt.mark_at) =
         std::tuple(attempt.applied, engine_.offset, now_);
   const bool have_it = replicas_have_mark(attempt);
+  // The source is about to delete its copies. A move that nobody has asked for can wait until there are two here.
+  const auto has_it = [&](const NodeId& peer) {
+    return offsets_.has_reached(peer, attempt.mark_offset, attempt.mark_at);
+  };
+  if (is_automatic(id) && !local_.only_member() && std::ranges::none_of(local_.reachable_peers(), has_it))
+    return;
   if (!have_it && !attempt.replicas_lag && now_ < attempt.mark_at + timeout) return;
   attempt.replicas_lag = !have_it;
   attempt.replicated = attempt.mark = have_it ? attempt.mark : attempt.applied;

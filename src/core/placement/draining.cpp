@@ -10,7 +10,8 @@ std::vector<NodeId> Draining::remaining_copies() const {
   auto peers = local_.reachable_peers();
   std::erase_if(peers, [&](const NodeId& peer) {
     const auto* info = view_.info(peer);
-    if (info == nullptr || info->draining || info->health != "online" || info->lacks_link) return true;
+    if (info == nullptr || info->draining || info->health != "online" || info->lacks_link || info->lacks_file)
+      return true;
     const bool is_primary = peer == log_.primaryship()->node;
     return !is_primary && !info->no_failover && !view_.offset(peer).value_or(OffsetRegister{}).may_stand;
   });

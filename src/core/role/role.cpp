@@ -41,8 +41,8 @@ void Role::tell_copy_of_primary() {
 void Role::on_report(const EngineReport& report) {
   auto& engine = node_.engine;
   out_.invalidate_routing(!engine.is_known() || engine_.is_replica != report.is_replica);
-  gossip_.invalidate(engine_.loading != report.loading || engine_.origin != report.origin ||
-                     engine_.refusal != report.refusal);
+  gossip_.invalidate(engine_.loading != report.loading || engine_.lacks_file != report.lacks_file ||
+                     engine_.origin != report.origin || engine_.refusal != report.refusal);
   const auto primary = local_.is_replica_role() ? view_.offset(log_.primaryship()->node) : std::nullopt;
   const bool is_stuck = report.offset == engine_.offset && primary && primary->history == report.history &&
                         primary->offset > report.offset;
