@@ -7,6 +7,7 @@ import pytest
 from backups import NO_DELAY, TOOL
 from clusters import survives_a_loss
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
+from servers import Server
 from sets import DataSet
 from test_backup import LIBRARY
 
@@ -162,6 +163,21 @@ def test_a_set_loses_its_primary_and_most_of_its_servers():
         server.kill_keeper()
         server.kill()
     wait_until(lambda: data.primary().call("APPEND", "key", "!") == 6, "the set serves its data")
+
+
+@pytest.mark.versions("8.1", reason="later releases take the received dump as their append-only file")
+def test_a_drained_server_keeps_its_data_until_its_replacement_has_a_file():
+    data = DataSet(3, 0, config=NO_DELAY | {"appendonly": "yes", "swim.replicas": 2}).start()
+    data.primary().call("MSET", "one", 1, "two", 2)
+    old = data.replicas()[0]
+    new = Server(data.folder, "new", config=data.config | {"rdb-key-save-delay": 600_000_000}).start()
+    wait_until(lambda: new.call("DBSIZE") == 2, "the replacement has the keys in memory", 60)
+    old.call("CONFIG", "SET", "swim.drain", "yes")
+    old.runs_longer_than(8, "it could have left")
+    equal(old.call("DBSIZE"), 2, "the keys of the draining server")
+    new.call("CONFIG", "SET", "rdb-key-save-delay", 0)
+    new.kill_children()
+    scale(new, "--drain", address(old))
 
 
 def test_a_replica_that_confirms_no_writes_does_not_replace_one_that_does():

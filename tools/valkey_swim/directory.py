@@ -26,6 +26,7 @@ class Directory:
     def __init__(self, address: str, access: Access) -> None:
         self.access = access
         self._addresses = [address]
+        self._node_ids: set[str] = set()
         with naming(address), Connection(address, access, TIMEOUT_S) as connection:
             self.command = cluster_command(module_fields(connection))
             if followed := connection.fields(self.command, "INFO").get("swim_follows"):
@@ -38,11 +39,15 @@ class Directory:
             try:
                 with naming(address), Connection(address, self.access, TIMEOUT_S) as connection:
                     shards = [parse_shard(entry, self.access.tls is not None) for entry in connection.ask(self.command, "SHARDS")]
+                    node_ids = {node for shard in shards for node in shard.members}
+                    if self._node_ids and self._node_ids.isdisjoint(node_ids):  # It may have the address of a lost member.
+                        raise Failure("it belongs to another cluster now")
             except Failure:
                 if self._addresses:
                     continue
                 self._addresses.append(address)
                 raise
+            self._node_ids |= node_ids
             members = [member for shard in shards for member in shard.members.values()]
             self._addresses = list(dict.fromkeys([*self._addresses, *members, address]))
             return shards

@@ -10,8 +10,8 @@ from ..directory import Directory
 from ..errors import ErrorReply, Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from ..progress import Progress
-from .dumps import renew_dumps
-from .plan import Plan, Refusal, make_plan, work_left
+from .dumps import clear_drained_servers, save_moved_keys
+from .plan import Plan, Refusal, make_plan, slot_work, work_left
 from .servers import apply, check_room, check_settings, copy_functions
 from .survey import Survey, take_survey
 
@@ -62,6 +62,8 @@ class Scaling:
             check_settings(survey, plan, access)
             if not any(shard.moves for shard in survey.shards):  # Keys that are on their way would count twice.
                 check_room(survey, plan, access)
+            elif not all(server.is_draining for server in plan.drained):
+                return plan, slot_work(survey, plan)
             self._goal = describe(plan)
             self._progress.say(f"Goal: {self._goal}")
         copy_functions(survey, plan, access)
@@ -72,7 +74,7 @@ class Scaling:
 
     def run(self, patience_s: float) -> Plan:
         """It gives up when the cluster has had no new shape for that long."""
-        shapes, said, deadline = set(), "", time.monotonic() + patience_s
+        shapes, said, deadline, has_saved = set(), "", time.monotonic() + patience_s, False
         while True:
             try:
                 survey = take_survey(self._directory)
@@ -80,9 +82,14 @@ class Scaling:
                     shapes.add(shape)
                     deadline = time.monotonic() + patience_s
                 plan, work = self._pursue(survey)
-                if not work:
-                    renew_dumps(survey, plan, self._directory.access, self._progress)
+                if not work and has_saved:
+                    clear_drained_servers(survey, plan, self._directory.access, self._progress)
                     return plan
+                has_saved = False
+                if not work:
+                    save_moved_keys(plan, self._directory.access, self._progress)
+                    has_saved = True
+                    continue  # That may have taken long, and a drained server that has restarted may have data again.
             except Failure as failure:
                 is_lasting = isinstance(failure, Refusal) or (isinstance(failure, ErrorReply) and "LOADING" not in str(failure))
                 if is_lasting:

@@ -3,7 +3,7 @@ from __future__ import annotations
 
 import time
 
-from ..connection import Access
+from ..connection import Access, Connection
 from ..errors import Failure
 from ..progress import Progress
 from .plan import Plan, Refusal
@@ -32,17 +32,30 @@ def save_in_background(server: Server, access: Access) -> None:
             raise Refusal("it cannot save its data; see its log")
 
 
-def renew_dumps(survey: Survey, plan: Plan, access: Access, progress: Progress) -> None:
+def save_moved_keys(plan: Plan, access: Access, progress: Progress) -> None:
     if any(relies_on_dumps(server, access) for server in plan.drained):  # Their dumps may be the only ones of the moved keys.
         for server in plan.staying:
             progress.say(f"Saving the data of {server.name}")
             save_in_background(server, access)
+
+
+def flush_functions(connection: Connection) -> None:
+    """A drained server has no replicas, so it would refuse the write if it needs any."""
+    needed = connection.setting("min-replicas-to-write")
+    connection.ask("CLIENT", "CAPA", "unconfirmed-writes")
+    connection.ask("CONFIG", "SET", "min-replicas-to-write", "0")
+    try:
+        connection.ask("FUNCTION", "FLUSH")
+    finally:
+        connection.ask("CONFIG", "SET", "min-replicas-to-write", needed)
+
+
+def clear_drained_servers(survey: Survey, plan: Plan, access: Access, progress: Progress) -> None:
     for server in plan.drained:  # With the keys of an old dump, it could not join the cluster again.
         try:
             with connected(server, access) as connection:
                 if not survey.is_set and libraries_of(server, access):  # They would be out of date in a later shard.
-                    connection.ask("CLIENT", "CAPA", "unconfirmed-writes")
-                    connection.ask("FUNCTION", "FLUSH")
+                    flush_functions(connection)
                 connection.ask("SAVE")
         except Failure as failure:
             progress.say(f"warning: {failure}; restart it without its data files before you use it again")
