@@ -212,6 +212,20 @@ def test_a_restore_fails_if_the_target_evicts_keys():
     expect_failure(run("restore", target[0], back_up(source)), PARTLY_RESTORED, "evicted keys")
 
 
+def test_a_restore_uses_the_encodings_of_the_target_and_outlasts_its_timeout():
+    config = {"hash-max-listpack-entries": 1000, "repl-backlog-size": "16kb"}
+    server = single_server(config)
+    for number in range(300):
+        server.call("HSET", f"hash{number}", *(word for field in range(1000) for word in (field, 1)))
+    folder, slow_reader = back_up(server), new_folder() / "slow-server"
+    slow_reader.write_text(f'#!/bin/sh\nsleep 3\nexec "{server.program()}" "$@"\n')
+    slow_reader.chmod(0o755)
+    server.call("CONFIG", "SET", "timeout", 2, "maxmemory", "9mb")
+    restore(server, folder, "--replace", "--server", slow_reader)
+    server.disconnect()
+    equal(server.call("DBSIZE"), 300, "the keys")
+
+
 def test_values_of_another_module_need_that_module():
     typed = f"{MODULE.parent / 'other_module.so'} typed"
     source, target = (single_server(NO_DELAY | {"loadmodule": typed}) for _ in range(2))

@@ -13,12 +13,13 @@ from ..directory import Directory
 from ..errors import Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from ..progress import Progress, size_text
-from .archive import open_verified
+from ..topology import SLOTS
+from .archive import open_verified, ranges_of
 from .preflight import check_target, inspect
 from .restoring import Restore
 from .saving import Backup
 from .scratch import Program, loaded
-from .target import Target
+from .target import Target, encoding_settings
 
 FAILED, PARTLY_RESTORED = 1, 2
 BACKUP = """\
@@ -73,6 +74,9 @@ def backup(program: str, arguments: list[str]) -> int:
     except (Failure, OSError, KeyboardInterrupt) as error:
         report(error, "The backup has failed")
         return FAILED
+    if missing := frozenset(range(SLOTS)).difference(*(shard.slots for shard in manifest.shards)):
+        print("warning: no server owns slots {} to {}, so the backup has none of their keys".format(*ranges_of(missing)[0]),
+              file=sys.stderr)
     size = size_text(sum((options.folder / name).stat().st_size for name in manifest.files()))
     print(f"Saved {size} as of {manifest.time} in {options.folder}. Writes were paused for {pause_ms} ms.")
     return 0
@@ -93,8 +97,9 @@ def restore(program: str, arguments: list[str]) -> int:
     try:
         if not (server := shutil.which(options.server)):
             raise Failure(f"{options.server} was not found; install Valkey on this machine, or name it with --server")
-        reader = Program(os.path.abspath(server), options.load_module, options.rename_command)
         directory = Directory(options.address, access_of(parser, options))
+        settings = encoding_settings(options.address, directory.access)
+        reader = Program(os.path.abspath(server), options.load_module, options.rename_command, settings)
         manifest = open_verified(options.folder, progress)
         contents = inspect(reader, options.folder, manifest, progress)
         with contextlib.ExitStack() as connections:

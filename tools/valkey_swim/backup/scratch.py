@@ -57,6 +57,7 @@ class Program:
     path: str
     modules: list[str]  # Each is a path, which arguments may follow.
     renamed_commands: list[list[str]]  # Each is an old and a new name.
+    settings: dict[str, str]
 
 
 def die_with_parent() -> None:
@@ -128,7 +129,7 @@ def loaded(program: Program, folder: pathlib.Path, shard: SavedShard, progress: 
     """The server listens only on a Unix socket in a private folder, and changes no file of the backup."""
     with tempfile.TemporaryDirectory(prefix="valkey-swim-") as name, open(f"{name}/log", "w+", errors="replace") as log:
         prepare(pathlib.Path(name), folder, shard)
-        settings = SETTINGS | {"dir": name, "unixsocket": f"{name}/socket"}
+        settings = program.settings | SETTINGS | {"dir": name, "unixsocket": f"{name}/socket"}
         arguments = [word for setting, value in settings.items() for word in (f"--{setting}", value)]
         arguments += [word for module in program.modules for word in ("--loadmodule", *shlex.split(module))]
         arguments += [word for names in program.renamed_commands for word in ("--rename-command", *names)]
@@ -145,6 +146,10 @@ def loaded(program: Program, folder: pathlib.Path, shard: SavedShard, progress: 
                 progress.update(f"loading {shard.dump}")
                 time.sleep(0.02)
             with connection:
+                log.seek(0)
+                if rejection := next((line for line in log if "error to its AOF-loading-client" in line), None):
+                    raise Failure(f"{program.path} rejects a command in {shard.writes}, which comes from Valkey {shard.version}. "
+                                  f"Name a server of that release with --server. Its log says:\n{rejection.rstrip()}")
                 yield Scratch(connection)
         finally:
             server.kill()

@@ -5,16 +5,17 @@ import binascii
 import contextlib
 import itertools
 import re
+import threading
 import time
-from typing import NamedTuple
+from typing import Iterator, NamedTuple
 
-from ..connection import Access, Connection
+from ..connection import Access, Connection, pairs
 from ..directory import TIMEOUT_S, Directory, naming, primaries_with_slots
 from ..errors import ErrorReply, Failure, NoReply
 from ..functions import Library, read_libraries
 from ..topology import parse_nodes, slots_in
 
-REPLY_TIMEOUT_S = 120
+REPLY_TIMEOUT_S, PING_INTERVAL_S = 120, 0.5
 FLUSHES = [["FLUSHALL", "ASYNC"], ["FUNCTION", "FLUSH"]]  # A long synchronous flush would cause a failover.
 DEFAULT_SIZE_LIMITS = {"proto-max-bulk-len": 512 << 20, "client-query-buffer-limit": 1 << 30}
 
@@ -38,6 +39,16 @@ def examine(address: str, directory: Directory) -> Server:
     return Server(address, version, {line.split(",")[0].partition("=")[2] for line in lines if line.startswith("module:")})
 
 
+def encoding_settings(address: str, access: Access) -> dict[str, str]:
+    """With these, the private server needs as much memory for the data as the target does."""
+    names = [f"{kind}-max-listpack-{limit}" for kind in ("hash", "set", "zset") for limit in ("entries", "value")]
+    with naming(address), Connection(address, access, TIMEOUT_S) as connection:
+        try:
+            return pairs(connection.ask("CONFIG", "GET", *names, "set-max-intset-entries"))
+        except ErrorReply:  # CONFIG is often disabled.
+            return {}
+
+
 class Primary:
     """It keeps one connection, and never reconnects. A restart or a failover may lose restored keys, so it ends the restore."""
 
@@ -50,6 +61,29 @@ class Primary:
         connection.ask("CLIENT", "CAPA", "unconfirmed-writes")  # finish() waits for the replicas once.
         self.info = connection.fields("INFO", "memory", "keyspace")
         self._database = 0
+        self._lock = threading.Lock()
+
+    @contextlib.contextmanager
+    def _in_use(self) -> Iterator[None]:
+        with self._lock, naming(self.address):
+            yield
+
+    def _ping(self, stopping: threading.Event) -> None:
+        while not stopping.wait(PING_INTERVAL_S):
+            with contextlib.suppress(Failure), self._lock:
+                self._connection.ask("PING")
+
+    @contextlib.contextmanager
+    def kept_alive(self) -> Iterator[None]:
+        """With the setting `timeout`, the server would close the connection while other shards are being restored."""
+        stopping = threading.Event()
+        thread = threading.Thread(target=self._ping, args=[stopping], daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            stopping.set()
+            thread.join(TIMEOUT_S)
 
     def has_keys(self) -> bool:
         return any(name.startswith("db") and name[2:].isdecimal() for name in self.info)
@@ -59,7 +93,7 @@ class Primary:
             return read_libraries(connection)
 
     def size_limits(self) -> dict[str, int]:
-        with naming(self.address):
+        with self._in_use():
             try:
                 return {name: int(self._connection.setting(name)) for name in DEFAULT_SIZE_LIMITS}
             except ErrorReply:  # CONFIG is often disabled.
@@ -70,7 +104,7 @@ class Primary:
         key = next(key for number in itertools.count() if slot_of((key := f"valkey-swim:{number}").encode()) in self._slots)
         commands = [*(FLUSHES if replace else []), ["RESTORE", key, "0", ""]]
         commands += [["FUNCTION", "LOAD", ""]] if has_libraries else []
-        with naming(self.address):
+        with self._in_use():
             for command in commands:
                 self._connection.ask("MULTI")
                 try:
@@ -82,12 +116,12 @@ class Primary:
 
     def select(self, database: int) -> None:
         if database != self._database:
-            with naming(self.address):
+            with self._in_use():
                 self._connection.ask("SELECT", str(database))
             self._database = database
 
     def begin(self, replace: bool, libraries: list[bytes]) -> None:
-        with naming(self.address):
+        with self._in_use():
             if replace:
                 for command in FLUSHES:
                     self._connection.ask(*command)
@@ -100,7 +134,7 @@ class Primary:
     def restore(self, count: int, commands: bytes) -> int:
         """Returns how many keys were written. A command without REPLACE may find that its key is there already."""
         written = 0
-        with naming(self.address):
+        with self._in_use():
             self._connection.send_encoded(commands)
             for _ in range(count):
                 try:
@@ -125,7 +159,7 @@ class Primary:
 
     def finish(self) -> bool:
         """Raises a Failure if keys may have been lost. Returns false if the shard has replicas, and none has the keys."""
-        with naming(self.address):
+        with self._in_use():
             is_confirmed = not self._has_replicas or self._wait_for_replica()
             now = self._connection.fields("INFO", "stats", "replication")
             if now["evicted_keys"] != self.info["evicted_keys"]:
@@ -155,6 +189,7 @@ class Target:
                 if slots_in(next(node for node in parse_nodes(nodes) if "myself" in node.flags).slot_ranges) != slots:
                     raise Failure("the servers do not agree on which slots it owns")
                 self.primaries.append(Primary(address, directory.access, connection, slots, len(shard.members) > 1))
+            stack.enter_context(self.primaries[-1].kept_alive())
             self.owners |= dict.fromkeys(slots, self.primaries[-1])
             for member in shard.members.values():
                 with contextlib.suppress(NoReply):
