@@ -44,3 +44,21 @@ def test_reconfig_script(machine):
 
         wait_until(lambda: len(calls()) >= 3, "every server has run the script", 60, 0.5)
         equal(calls(), [f"mymaster {role} {change}" for role in ("leader", "observer", "observer")], "the script's arguments")
+
+
+def test_every_subcommand_of_the_installed_tool(machine):
+    with configured_units(machine, 4, "swim.shards 2", "swim.rebalance yes") as units:
+        units.start()
+        units.wait_whole(2, 1)
+        address = units.seeds[0]
+        cli = f"valkey-cli -c -p {units.ports[0]}"
+        machine.run(f"{cli} SET key saved; valkey-swim backup {address} /var/lib/valkey/backup; {cli} SET key later")
+        machine.run(f"valkey-swim scale {address} --shards 1; valkey-swim restore {address} /var/lib/valkey/backup --replace")
+        equal(machine.run(f"{cli} GET key"), "saved", "the restored key")
+        check(machine.run(f"valkey-swim status {address}").startswith("OK"), "the status")
+        check("OK" in machine.attempt(f"TERM=xterm timeout 3 script -qfc 'valkey-swim top {address}' /dev/null").stdout, "top")
+        check("swim" in machine.attempt(f"valkey-swim switch --back {address}").stdout, "the way back")
+        machine.start_daemon("metrics", f"valkey-swim metrics --listen 127.0.0.1:9122 {address}")
+        scrape = """python3 -c 'import urllib.request as u; print(u.urlopen("http://127.0.0.1:9122/metrics").read())'"""
+        wait_until(lambda: "valkey_swim_" in machine.attempt(scrape).stdout, "the metrics are served", 30, 0.5)
+        machine.run("systemctl stop metrics")

@@ -18,7 +18,12 @@ names=$(echo "$nodes" | grep -v -E '[ ,]fail[ ,].*connected *$' | cut -d ' ' -f 
 surplus=
 for name in $names; do
   pod=${name%%.*}
-  if [ "${pod##*-}" -ge "$PODS" ]; then surplus="$surplus $name"; fi
+  if [ "${pod##*-}" -ge "$PODS" ]; then
+    surplus="$surplus $name"
+  elif [ "$MODE" = set ]; then
+    # An upgrade that has failed may have drained it. In a cluster, the Job "grow" undoes that.
+    timeout 10 valkey-cli -h "$name" "$@" CONFIG SET swim.drain no >/dev/null || true
+  fi
 done
 
 if [ -z "$surplus" ]; then

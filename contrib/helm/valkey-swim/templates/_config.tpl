@@ -29,7 +29,7 @@ swim.slots no
 swim.sentinel-port 26379
 swim.sentinel-name {{ .Values.sentinelName }}
 {{- if .Values.auth.enabled }}
-swim.sentinel-users {{ prepend (keys .Values.auth.users | sortAlpha) "default" | join "," }}
+swim.sentinel-users {{ prepend (keys (.Values.auth.users | default dict) | sortAlpha) "default" | join "," }}
 {{- end }}
 {{- else }}
 swim.replicas {{ int .Values.replicas }}

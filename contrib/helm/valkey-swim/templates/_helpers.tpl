@@ -39,7 +39,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 
 {{/* The ACL users and their rules, as YAML. */}}
 {{- define "valkey-swim.users" -}}
-{{- $users := deepCopy .Values.auth.users }}
+{{- $users := deepCopy (.Values.auth.users | default dict) }}
 {{- if and .Values.auth.enabled .Values.metrics.enabled }}
 {{- $_ := set $users "metrics" "+info +cluster|info +cluster|shards +cluster|myid +cluster|myshardid" }}
 {{- end }}
