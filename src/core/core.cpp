@@ -102,6 +102,20 @@ void Core::command(Instant now, CommandTicket ticket, const std::vector<std::str
       !caller.can_block);
 }
 
+void Core::share_configuration(shared::Server server, shared::Document saved) {
+  state_->parts.shared.store.open(std::move(server), std::move(saved));
+}
+
+void Core::shared_command(Instant now, CommandTicket ticket, const std::vector<std::string>& arguments,
+                          const Caller& caller) {
+  state_->parts.out.add_client(ticket);
+  state_->run(now, [&] { state_->parts.shared.command({ticket, arguments, caller}); });
+}
+
+void Core::on_shared_progress(Instant now, const shared::Progress& progress) {
+  state_->run(now, [&] { state_->parts.shared.store.on_progress(progress); });
+}
+
 void Core::command_gone(CommandTicket ticket) {
   state_->parts.out.forget_client(ticket);
   state_->parts.leaving_keys.on_client_gone(ticket);
@@ -148,6 +162,10 @@ void Core::on_wall_clock(Duration offset) {
 Output Core::take_output() { return state_->parts.out.take(); }
 
 Instant Core::next_deadline() const { return std::min(state_->node.clock.next_wake(), state_->next_tick); }
+
+const shared::Document& Core::shared_document() const { return state_->parts.shared.store.document(); }
+
+std::uint64_t Core::shared_revision() const { return state_->parts.shared.store.revision(); }
 
 const RoutingTable& Core::routing() const { return state_->node.table; }
 

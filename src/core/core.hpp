@@ -17,6 +17,7 @@
 #include "core/engine.hpp"
 #include "core/protocol/reply.hpp"
 #include "core/registers/named_keys.hpp"
+#include "core/registers/shared_server.hpp"
 #include "core/routing/routing_table.hpp"
 #include "core/source/requests.hpp"
 
@@ -36,6 +37,8 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   std::string bind_address;  // the single bind address, if there is exactly one
   bool tls_replication = false;
   bool clear_bus = false;  // although tls-cluster is set, which only a cluster secret can make up for
+  bool has_secret = false;
+  bool ignores_shared_configuration = false;  // The host applies nothing of it.
   bool require_full_coverage = true;
   bool allow_reads_when_down = false;
   bool replica_no_failover = false;
@@ -177,6 +180,13 @@ class Core {
   // once or later (MEET, ADDSLOTS, REPLICATE, FORGET, RESET wait for the provider when the caller can block).
   void command(Instant now, CommandTicket ticket, const std::vector<std::string>& arguments,
                const Caller& caller);
+  // SWIM.ALL. The host saves and applies shared_document() whenever shared_revision() has risen, and reports its progress.
+  void share_configuration(shared::Server server, shared::Document saved);
+  void shared_command(Instant now, CommandTicket ticket, const std::vector<std::string>& arguments,
+                      const Caller& caller);
+  const shared::Document& shared_document() const;
+  std::uint64_t shared_revision() const;
+  void on_shared_progress(Instant now, const shared::Progress& progress);
   void command_gone(CommandTicket ticket);  // the client disconnected; its reply is dropped
   // SHUTDOWN, SIGTERM: hand primaryship to the best replica, release; ends with Output::graceful_end_done.
   // `failover_asked`: a replica with cluster-replica-no-failover may be named, too, if no other one can.

@@ -113,7 +113,8 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   bool has_uncounted_writes =
       false;  // It is a primary without a backlog, so its offset has not moved with them.
   bool has_unsynced_imports =
-      false;                      // Keys of slots that come here are not safe in the append-only file yet.
+      false;                // Keys of slots that come here are not safe in the append-only file yet.
+  bool lacks_file = false;  // It has appendonly yes, and is still writing that file anew after a full sync.
   bool loaded_functions = false;  // The data that this process loaded at its start included functions.
   // What this process loaded when it started, and whose data that is, as far as KnowHistory has told. The server does not take up
   // the offset of an append-only file: `offset` starts again, and so does that of the shard if this node becomes its primary.

@@ -1,29 +1,8 @@
 #include "core/turns.hpp"
 
+#include "core/services/deliver.hpp"
+
 namespace vswim::core {
-
-namespace {
-
-template <class Receiver, class Kind>
-concept Receives = requires(Receiver& receiver, const Kind& message) {
-  receiver.on_message(NodeId{}, message);
-};
-template <class Receiver, class Kind>
-void offer(Receiver& receiver, const NodeId& from, const Kind& message) {
-  if constexpr (Receives<Receiver, Kind>) receiver.on_message(from, message);
-}
-
-// Passes a message to each of the components that has a handler for its kind.
-template <class Message, class... Receivers>
-void deliver(const NodeId& from, const Message& message, Receivers&... receivers) {
-  const auto to_all = [&]<class Kind>(const Kind& one) {
-    static_assert((Receives<Receivers, Kind> || ...), "every kind of message has a receiver");
-    (offer(receivers, from, one), ...);
-  };
-  std::visit(to_all, message);
-}
-
-}  // namespace
 
 Turns::Turns(const Settings& settings, const SlotKeyCounts& counts, Instant now, Rng rng)
     : node(settings, counts, now), parts(node, rng), next_tick(now) {
@@ -39,6 +18,7 @@ void Turns::step(bool is_in_transaction) {
   changes.founder.join_winner();
   changes.restart.step();
   parts.role.update_rights();
+  parts.shared.step();
   step_all(changes.record, parts.events, changes.kinship, changes.substitution);
   router.watch_failed_primaries();
   const bool has_routing_changed = router.update();
@@ -75,7 +55,7 @@ void Turns::tick() {
   parts.slot_jobs.drop_lost_keys();
   tick_all(parts.role, parts.replica_migration, parts.draining, parts.emptied_shard);
   if (parts.changes.may_move()) parts.relocation.return_home();
-  tick_all(parts.witness_advice, parts.policy, parts.formation);
+  tick_all(parts.witness_advice, parts.policy, parts.formation, parts.shared);
 }
 
 void Turns::on(const contract::Completed& done) {
@@ -152,6 +132,7 @@ void Turns::on(const contract::Reset& reset) {
   parts.policy.keep_enabled(false);
   parts.changes.substitution.on_new_cluster();
   parts.disputes.on_joined();
+  parts.shared.reconciler.catch_up();
 }
 
 void Turns::on(const contract::ReceivedFromCore& received) {
@@ -162,6 +143,7 @@ void Turns::on(const contract::ReceivedFromCore& received) {
   if (const auto message = status::decode_status(bytes)) return deliver(from, *message, status);
   if (const auto message = cutover::decode_message(bytes))
     return parts.cutover.commands.on_message(from, *message);
+  if (const auto message = shared::decode_message(bytes)) return parts.shared.on_message(from, *message);
   const auto message = decode(bytes);
   if (!message) return void(++node.refused_messages);
   deliver(from, *message, changes.offsets, changes.links, changes.restart, changes.responder,
@@ -173,12 +155,14 @@ void Turns::on_event(const contract::Event& event) {
   const auto on_heartbeat = [&](const contract::Heartbeat& heartbeat) {
     if (!parts.changes.kinship.winner()) parts.rights.on_heartbeat(heartbeat);
   };
-  std::visit(
-      Overloaded{on_heartbeat,
-                 [&](const contract::ClusterDown& down) { parts.rights.lose_lease(down.reason); },
-                 [&](const contract::JoinReview& review) { parts.formation.newcomer.review_join(review); },
-                 [&](const auto& other) { on(other); }},
-      event);
+  std::visit(Overloaded{on_heartbeat,
+                        [&](const contract::ClusterDown& down) { parts.rights.lose_lease(down.reason); },
+                        [&](const contract::JoinReview& review) {
+                          if (!parts.shared.refuses_join(review))
+                            parts.formation.newcomer.review_join(review);
+                        },
+                        [&](const auto& other) { on(other); }},
+             event);
 }
 
 }  // namespace vswim::core

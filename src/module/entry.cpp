@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/text.hpp"
+#include "module/commands/all_command.hpp"
 #include "module/commands/carry_out.hpp"
 #include "module/config/configs.hpp"
 #include "module/host.hpp"
@@ -47,6 +48,11 @@ int order(Ctx* ctx, String** arguments, int count) {
     return loaded->api.ReplyWithNull(ctx);
   }
   if (!host().internal_client().block(ctx)) carry_out(host().command_context(), ctx, arguments, count);
+  return api_ok;
+}
+
+int all_command(Ctx* ctx, String** arguments, int count) {
+  answer_all(host().command_context(), ctx, {arguments, arguments + count});
   return api_ok;
 }
 
@@ -228,7 +234,8 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
   loaded->host = Host::start(api, api.GetDetachedThreadSafeContext(ctx), loaded->own, callbacks, error);
   if (!loaded->host) return false;
   guests().meet_server(api, ctx);
-  const bool has_commands = loaded->host->create_commands(ctx, order);
+  const bool has_commands =
+      loaded->host->create_commands(ctx, order) && create_all_command(api, ctx, all_command);
   if (has_commands) try_order(ctx);
   if (!has_commands || !subscribe(ctx)) {
     error = "the server refused a command, an event or the command filter";

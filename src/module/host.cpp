@@ -158,6 +158,7 @@ bool Host::start_node(std::string& error) {
   engine_.aof_marks.open(std::filesystem::path(settings.directory) / (settings.state_file + ".marks"),
                          std::string(settings_.server().text("appenddirname")),
                          std::string(settings_.server().text("appendfilename")));
+  if (!shared_.open(std::filesystem::path(settings.directory) / settings.state_file, error)) return false;
   security_.apply_keyring();
   core_.introduce(node_->node_id(), node_->shard_id());
   orderly_end_.open(std::filesystem::path(settings.directory) / (settings.state_file + ".end"));
@@ -291,6 +292,7 @@ void Host::feed_core(Instant now) {
 void Host::report_engine(Instant now) {
   report_wanted_ = false;
   core::EngineReport report = engine_.report(now);
+  report.lacks_file = report.is_replica && settings_.server().yes("appendonly") && !engine_.has_current_aof();
   report.uses_other_databases = has_unservable_keys();
   if (report.is_replica && report.refusal.empty() && settings_.replication_login_fails())
     report.refusal = "NOAUTH";
@@ -379,6 +381,7 @@ void Host::before_sleep() {
   if (keys_.exports.working() || keys_.imports.working() || !imported_.empty())
     move_slots(runtime::instant_now());
   if (std::exchange(modules_wanted_, false)) review_modules();
+  tend_shared_configuration();
   if (settings_wanted_) apply_settings(runtime::instant_now());
   if (graceful_.state() == GracefulEnd::State::ready) graceful_.finish(runtime::instant_now());
   if (std::exchange(wrote_before_sleep_, false)) {
@@ -483,7 +486,5 @@ void Host::arm(Instant now) {
   keys_.index.drop_if_idle(now);
   loop_.arm(std::max(next, now));
 }
-
-// ---- what its commands ask for ----
 
 }  // namespace vswim::module

@@ -105,6 +105,8 @@ class Host {
     settings_wanted_ = true;
     engine_.mark_aof();       // appendonly may be on again by the next beat
     access_.users_changed();  // requirepass
+    shared_.note_change(core::shared::Kind::setting);
+    shared_.note_change(core::shared::Kind::user);
   }
   void forked() { engine_.note_uncounted_writes(); }
   void saving(std::uint64_t what) {
@@ -166,6 +168,8 @@ class Host {
   bool spares_waiting(Instant now);
   void apply_settings(Instant now);
   void apply_to_commands();
+  void tend_shared_configuration();
+  void on_shared_applied();
   void review_modules();
   void slots_changed();
   void announce_script();
@@ -202,6 +206,8 @@ class Host {
   ClusterScan scan_;
   SlotUsage usage_;
   GracefulEnd graceful_;
+  SharedHost shared_{api_,      ctx_,  log_,
+                     settings_, core_, {[this] { loop_.wake(); }, [this] { on_shared_applied(); }}};
   OrderlyEnd orderly_end_;
   std::string loaded_from_;  // Settings::dump_path() at the start
   runtime::ServerClient outside_{[this] { loop_.wake(); }};

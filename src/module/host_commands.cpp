@@ -29,6 +29,7 @@ CommandContext Host::make_command_context() {
           .info = info_,
           .publications = publications_,
           .graceful_end = graceful_,
+          .shared = shared_,
           .bring_up_to_date = std::bind_front(&Host::bring_up_to_date, this),
           .hold_migrations =
               [this](std::optional<bool> pause, std::optional<bool> failover) {
@@ -47,7 +48,15 @@ CommandContext Host::make_command_context() {
               },
           .run_named_migrate = std::bind_front(&Host::run_named_migrate, this),
           .stop_serving = std::bind_front(&Host::stop_serving, this),
-          .abort_shutdown = std::bind_front(&Host::abort_shutdown, this)};
+          .abort_shutdown = std::bind_front(&Host::abort_shutdown, this),
+          .ask_all =
+              [this](core::CommandTicket ticket, const std::vector<std::string>& words,
+                     const core::Caller& caller) {
+                const Instant now = runtime::instant_now();
+                core_.shared_command(now, ticket, words, caller);
+                pump();
+                arm(now);
+              }};
 }
 
 void Host::bring_up_to_date(std::string_view cluster_command) {

@@ -34,6 +34,27 @@ void Host::apply_settings(Instant now) {
   security_.apply_peer_policy();
 }
 
+void Host::tend_shared_configuration() {
+  using core::shared::Kind;
+  if (std::exchange(filter_.router.have_functions_changed, false)) shared_.note_change(Kind::library);
+  if (std::exchange(filter_.has_seen_acl_command, false)) shared_.note_change(Kind::user);
+  situation_.manages_users = shared_.manages_anything();
+  if (!shared_.is_in_use()) return;
+  const Instant now = runtime::instant_now();
+  const auto [has_told_core, has_written] = shared_.before_sleep(now);
+  wrote_before_sleep_ |= has_written;
+  if (!has_told_core) return;
+  pump();
+  arm(now);
+}
+
+void Host::on_shared_applied() {
+  access_.users_changed();
+  settings_wanted_ |= settings_.read_users();  // for the Sentinel port
+  filter_.router.functions_changed();
+  filter_.router.have_functions_changed = false;
+}
+
 void Host::ask_outside(std::vector<core::ServerRequest> questions) {
   const ServerSettings& server = settings_.server();
   const runtime::ServerClient::Credentials as_replica{std::string(server.text("primaryuser")),
@@ -117,6 +138,7 @@ void Host::loading_changed(std::uint64_t what) {
   report_wanted_ = true;
   if (begins) {
     starting_load_ = what != event::loading_replica_start;
+    if (starting_load_) shared_.before_first_load();
     if (starting_load_)
       return refuse_slot_imports(what == event::loading_aof_start ? engine_.aof_marks.base().string()
                                                                   : settings_.dump_path());

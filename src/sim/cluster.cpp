@@ -136,6 +136,7 @@ NodeIndex Cluster::add_node(std::optional<EngineImage> dump) {
   config.confirms = settings_.confirms;
   config.persistence = settings_.persistence;
   config.slots = settings_.slots;
+  config.shares_configuration = settings_.shares_configuration;
   config.follow = others_.followed;
   config.needs_replica = settings_.needs_replica;
   for (std::uint32_t seed = 0; seed < settings_.seeds; ++seed) config.seeds.push_back(bus_address(seed));

@@ -35,7 +35,8 @@ struct ClusterSettings {
   bool confirms = false;       // clients want to know that no failover loses their writes
   bool needs_replica = false;  // and are told so only of what a replica has, too
   Persistence persistence = Persistence::dump;
-  bool slots = true;        // If not, all servers keep one data set.
+  bool slots = true;  // If not, all servers keep one data set.
+  bool shares_configuration = false;
   std::uint32_t seeds = 0;  // the first so many machines as everybody's seeds
 };
 

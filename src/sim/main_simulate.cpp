@@ -51,6 +51,7 @@ int usage() {
       "  --losses 1|2          how many voters a shard may lose at once\n"
       "  --forming             fresh servers that form a cluster by themselves\n"
       "  --cutover             fresh servers that follow another cluster, and take over from it\n"
+      "  --shared              administrators change users with SWIM.ALL\n"
       "  --confirmed           clients that want confirmed writes\n"
       "  --append-only         servers keep append-only files instead of dumps\n"
       "  --set                 two to five servers keep one data set without slots\n"
@@ -102,6 +103,8 @@ std::optional<Options> parse(int count, char** words) {
       options.world = sim::run_forming_seed;
     } else if (word == "--cutover") {
       options.world = sim::run_cutover_seed;
+    } else if (word == "--shared") {
+      options.run.shares_configuration = true;
     } else if (word == "--confirmed") {
       options.run.confirms = true;
     } else if (word == "--returns-with-less") {

@@ -23,6 +23,7 @@
 #include "sim/lane.hpp"
 #include "sim/network.hpp"
 #include "sim/oracle.hpp"
+#include "sim/shared_server.hpp"
 
 namespace vswim::sim {
 
@@ -46,7 +47,8 @@ struct NodeConfig {
   bool confirms = false;  // its clients want to know that no failover loses their writes
   bool needs_replica = false;
   Persistence persistence = Persistence::dump;
-  bool slots = true;  // If not, the server belongs to one data set.
+  bool slots = true;                  // If not, the server belongs to one data set.
+  bool shares_configuration = false;  // It has a cluster secret, and knows SWIM.ALL.
   std::vector<core::ServerAddress> follow;
 };
 
@@ -124,6 +126,7 @@ class Node {
 
   // ---- clients; what is asked while the node is dead is never answered
   void command(std::vector<std::string> arguments, Replied replied);
+  void shared_command(std::vector<std::string> arguments, Replied replied);  // SWIM.ALL
   // `lasts`: the main thread is busy with it for so long.
   void write_key(const std::string& key, const std::string& value, Routed routed, Duration lasts = {});
   void propose(contract::Batch batch, const std::string& unique_value, Completed completed);
@@ -146,6 +149,7 @@ class Node {
   const provider::Provider& provider() const { return *provider_; }
   const core::Core& core() const { return *core_; }
   const Engine& engine() const { return *engine_; }
+  const SharedServer& shared_server() const { return shared_; }
   const CoreSeen& seen() const { return seen_; }
   bool leads(const ShardId& shard) const;  // that shard's log
   const NodeId& id() const { return id_; }
@@ -188,6 +192,7 @@ class Node {
   void confirm_writes(Instant now);
   void drain_engine();
   void drain_transfers();
+  void tend_shared_server(Instant now);
   CoreSeen core_seen() const;
   void observe_core();
   void report_engine(Instant now, bool always);
@@ -252,6 +257,7 @@ class Node {
   WorldTime asked_at_;
   std::set<NodeId> told_in_sync_;
   CoreSeen seen_;
+  SharedServer shared_;
   contract::MembershipChanged membership_;
   std::uint64_t namespace_ = 0;
   std::map<std::string, contract::Register> shard_registers_, global_registers_;

@@ -27,6 +27,7 @@ core::Settings core_settings(const NodeConfig& config) {
   settings.slots = config.slots;
   settings.takes_wishes =
       !config.slots || config.shards != 0;  // A set gives its data only to servers that say so.
+  settings.has_secret = config.shares_configuration;
   settings.follow = config.follow;
   settings.shards = config.shards;
   settings.replicas = config.replicas;
@@ -48,6 +49,7 @@ void Node::start_core() {
   const Instant now = clock_now();
   core_ = std::make_unique<core::Core>(core_settings(config_), engine_->counts(), now, Rng(rng_.next()));
   core_->watch_lease(lease_.emplace());
+  if (config_.shares_configuration) shared_.start(*core_, id_);
   if (saved_as_) core_->loads_all_of(*saved_as_);
   if (saved_as_ && !saved_as_->own) saved_as_.reset();  // a primary's word may outlast its removal
   lease_given_back_ = shuts_down_ = may_end_ = false;
@@ -84,6 +86,7 @@ void Node::on_main_thread(const std::function<void(Instant)>& work) {
   const Instant now = clock_now();
   const auto before = engine_->syncs();
   work(now);
+  if (config_.shares_configuration) tend_shared_server(now);
   drain_core(now);
   run_held_writes(now);
   confirm_writes(now);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "sim/administrators.hpp"
 #include "sim/availability.hpp"
 #include "sim/formation.hpp"
 #include "sim/nemesis.hpp"
@@ -74,6 +75,7 @@ class Run {
     world.needs_replica = settings_.seed % 2 == 0;
     world.persistence = settings_.persistence;
     world.slots = settings_.slots;
+    world.shares_configuration = settings_.shares_configuration;
     const Shape shape = settings_.slots ? draw_shape(rng_) : draw_set(rng_);
     Profile profile = draw_profile(rng_, world.lease_ttl);
     if (settings_.at_writes) profile.crashes = profile.changes = profile.traps.crash_at_writes = true;
@@ -88,12 +90,15 @@ class Run {
       Workload workload(cluster, formed, rates, Rng(rng_.next()));
       Operator administrator(cluster, formed, Rng(rng_.next()));
       Nemesis nemesis(cluster, formed, administrator, profile, Rng(rng_.next()));
+      Administrators administrators(cluster, Rng(settings_.seed));
+      if (world.shares_configuration) administrators.start();
       workload.start();
       nemesis.start();
       administrator.start(seconds(2));
       const bool calm = pass(cluster, settings_.safety);
       cluster.oracle().coverage.group_ms +=
           static_cast<std::uint64_t>(settings_.safety.ms()) * formed.ids.size();
+      administrators.stop();
       workload.stop();
       nemesis.stop();
       administrator.stop();
@@ -101,6 +106,7 @@ class Run {
                         [&](Duration duration) { return pass(cluster, duration); });
       if (calm) recovery.check();
       check_final(cluster);
+      if (world.shares_configuration && cluster.oracle().violations.empty()) administrators.check_at_rest();
       if (cluster.oracle().violations.empty()) check_availability(cluster, formed, Rng(rng_.next()));
       if (cluster.oracle().violations.empty()) check_remedies(cluster, Rng(rng_.next()));
     } else {

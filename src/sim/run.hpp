@@ -20,7 +20,8 @@ struct RunSettings {
   bool returns_with_less = false;  // in every world primaries do, while no replica can say that it has more
   bool confirms = false;           // clients want to know that no failover loses their writes
   Persistence persistence = Persistence::dump;
-  bool slots = true;  // If not, the servers keep one data set.
+  bool slots = true;                  // If not, the servers keep one data set.
+  bool shares_configuration = false;  // Administrators use SWIM.ALL meanwhile.
 };
 
 struct RunResult {

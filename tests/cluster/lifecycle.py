@@ -5,9 +5,9 @@ A seed draws a script (lifecycle_script.py) and a server version. lifecycle_orac
 Further findings are two primaries for one slot, fewer shards than configured, a server that ends by itself, an outage after
 SWIM.STATUS has said that any server may fail, a status that stays OK beside an impaired replica, a failover during a permitted
 script, a primary that cannot save and does not hand over, a search module that misses keys or nodes, a module's command that
-takes data after its client has left, a backup that differs from the data, and a slot that stays unserved although every server is
-back with its disk. If a disk was lost, the commands that SWIM.STATUS prints have to end the outage. The timing of real servers
-never repeats, so a script may not fail every time.
+takes data after its client has left, a backup that differs from the data, servers that differ in what SWIM.ALL manages, and a
+slot that stays unserved although every server is back with its disk. If a disk was lost, the commands that SWIM.STATUS prints
+have to end the outage. The timing of real servers never repeats, so a script may not fail every time.
 """
 import argparse
 import contextlib
@@ -32,6 +32,7 @@ from lifecycle_copies import Copies
 from lifecycle_operator import Operator, attempt, happens, is_primary
 from lifecycle_oracle import judge_jobs
 from lifecycle_script import IF_OK, SLOW_SCRIPT_S, draw, parse, shrink
+from lifecycle_users import Administrator
 from resp import RespError
 from tiers import PRESENT
 
@@ -302,7 +303,9 @@ class Run:
         wait_until(lambda: is_formed(self.operator), "the deployment has formed", 120, every_s=0.2)
         for crowd in self.clients.crowds:
             crowd.start()
-        backups = Backups(self.operator)
+        backups, administrator = Backups(self.operator), Administrator(self.operator)
+        if self.script.deployment.users == "yes":
+            administrator.start()
         if self.script.deployment.backups == "yes":
             backups.start()
         try:
@@ -319,6 +322,9 @@ class Run:
             for crowd in self.clients.crowds:
                 crowd.stop()
             backups.stop()
+            administrator.stop()
+        if served and self.script.deployment.users == "yes":
+            self.findings += administrator.findings()
         if served and self.script.deployment.backups == "yes":
             backups.check_last(self.keys)
         self.findings += backups.findings

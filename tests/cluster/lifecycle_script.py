@@ -14,6 +14,7 @@ The first line may also have these settings:
   search=yes               there are two other modules, before this one on every second server: a search module with the loader,
                            and one whose commands block, without the loader if the server allows that
   backups=yes              valkey-swim backup runs again and again
+  users=yes                the servers have a secret, and SWIM.ALL keeps changing a user and a library (lifecycle_users.py)
   sidecars=all             the keepers run in sidecars (lifecycle_sidecars.py); with `some`, those of every second server do
 """
 import dataclasses
@@ -70,6 +71,7 @@ class Deployment:
     search: str = "no"
     backups: str = "no"
     sidecars: str = "no"
+    users: str = "no"
 
     def data_servers(self):
         return max(self.shards, 1) * (1 + self.replicas)
@@ -80,6 +82,8 @@ class Deployment:
     def config(self, number):
         files = MIXED[number % 2] if self.files == "mixed" else self.files
         config = FILES[files] | {"swim.min-sync-replicas": int(self.confirmed == "yes")}
+        if self.users == "yes":
+            config["swim.secret"] = "5" * 64
         if not self.shards:
             return config | {"swim.slots": "no"}
         return config | {
@@ -117,7 +121,7 @@ def parse(text):
         raise ValueError("the script is empty")
     settings, choices = {}, {"files": (*FILES, "mixed"), "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
     choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED), "search": ("yes", "no"), "backups": ("yes", "no")}
-    choices["sidecars"] = SIDECARS
+    choices |= {"sidecars": SIDECARS, "users": ("yes", "no")}
     for word in lines[0]:
         name, _, value = word.partition("=")
         if name in ("shards", "replicas", "arbiters") and value.isdigit():
@@ -146,6 +150,7 @@ def draw(seed):
         announce=rng.choice(("no", rng.choice(ANNOUNCED))),
         search=random.Random(f"search {seed}").choice(("no", "no", "yes")),
         backups=random.Random(f"backups {seed}").choice(("no", "no", "no", "yes")),
+        users=random.Random(f"users {seed}").choice(("no", "no", "yes")),
     )
     weights, actions = WITH_TARGET | WITH_NUMBER | PLAIN, []
     if rng.random() < 0.5:  # Some faults need a few actions to repeat, which is rare when all of them are drawn.

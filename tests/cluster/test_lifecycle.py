@@ -14,7 +14,7 @@ pytestmark = pytest.mark.module_only("the deployments form themselves")
 
 PINNED = {
     "search_across_shards": """
-        shards=2 replicas=1 files=dumps confirmed=yes search=yes
+        shards=2 replicas=1 files=dumps confirmed=yes search=yes users=yes
         kill primary 0
         migrate 1
         start_all

@@ -5,6 +5,7 @@
 
 #include "base/rng.hpp"
 #include "core/messages/core_messages.hpp"
+#include "core/messages/shared_messages.hpp"
 #include "core/registers/metadata.hpp"
 #include "runtime/frame.hpp"
 #include "seal/stream_seal.hpp"
@@ -132,6 +133,10 @@ void registers() {
            core::TakeAnswer{shard, 1, {}, 3}}) {
     put("metadata", core::encode(message));
   }
+  const core::shared::Entries entries{{{core::shared::Kind::user, "app"}, {"on +@all"}},
+                                      {{core::shared::Kind::library, "lib"}, {}}};
+  put("metadata", core::shared::encode_message(core::shared::Missing{1, 2, entries}));
+  put("metadata", core::shared::encode_message(core::shared::Fetch{{{1, {}}}}));
 }
 
 // Questions and answers of repairs, and the same with a byte of a length or of the era wrong.

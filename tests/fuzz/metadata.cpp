@@ -3,6 +3,7 @@
 
 #include "core/messages/core_messages.hpp"
 #include "core/messages/migration_messages.hpp"
+#include "core/messages/shared_messages.hpp"
 #include "core/registers/slot_table.hpp"
 #include "fuzz/fuzz.hpp"
 
@@ -27,6 +28,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const auto again = parse_offset(offset_text(*offset));
     FUZZ_CHECK(again && *again == *offset);
   }
+  if (const auto message = shared::decode_message(text))
+    FUZZ_CHECK(shared::decode_message(shared::encode_message(*message)).has_value());
+  static_cast<void>(shared::decode_file(text));
   static_cast<void>(decode(text));
   static_cast<void>(decode_migration(text));
   static_cast<void>(export_job(text));

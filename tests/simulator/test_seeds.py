@@ -8,7 +8,7 @@ import pytest
 
 WORLDS = {
     "plain": [], "forming": ["--forming"], "two_losses": ["--losses", 2], "confirmed": ["--confirmed"],
-    "append_only": ["--append-only", "--confirmed"], "set": ["--set"], "cutover": ["--cutover"],
+    "append_only": ["--append-only", "--confirmed"], "set": ["--set"], "cutover": ["--cutover"], "shared": ["--shared"],
 }  # fmt: skip
 
 FRESH = int(os.environ.get("VSWIM_SEED") or random.randrange(10**4, 10**9))

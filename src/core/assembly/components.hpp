@@ -10,6 +10,7 @@
 #include "core/placement/witness_advice.hpp"
 #include "core/role/role.hpp"
 #include "core/role/shutdown.hpp"
+#include "core/shared/shared_configuration.hpp"
 #include "core/slots/arriving_keys.hpp"
 #include "core/slots/leaving_keys.hpp"
 
@@ -23,6 +24,7 @@ struct Components : Services {
 
  public:
   EventLog events{*this};
+  shared::SharedConfiguration shared{*this};
   Rights rights{*this, node_, events};
   Relocation relocation{*this, rights};
   Policy policy{*this};
@@ -45,7 +47,7 @@ struct Components : Services {
   EmptiedShard emptied_shard{*this, changes, slot_jobs, taker, lingering};
   WitnessAdvice witness_advice{*this};
   Formation formation{*this, changes, slot_jobs, disputes, exports};
-  cutover::Cutover cutover{*this, changes, lingering, formation.newcomer};
+  cutover::Cutover cutover{*this, changes, lingering, formation.newcomer, shared.store};
 
   ConfigEpoch epoch{*this};
   Role role{*this, node_, {changes, epoch, lingering, migrations, cutover}};

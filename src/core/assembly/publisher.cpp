@@ -42,8 +42,10 @@ void Publisher::add_changed_slots(contract::Batch& batch) const {
 std::map<std::string, std::string> Publisher::registers_without_slots() const {
   auto info = own_info(settings_, local_.lacks_data());
   parts_.policy.describe(info);
+  parts_.shared.describe(info);
   info.confirms = local_.primary_here && log_.in_sync();
   info.lacks_room = local_.lacks_room();
+  info.lacks_file = engine_.lacks_file;
   info.lacks_link = local_.lacks_link();
   info.loaded_reign = loaded_term(local_);
   info.compares_versions = true;

@@ -32,6 +32,7 @@ bool Router::update_flags() {
   bool has_changed = false;
   const auto set = [&](bool& flag, bool value) { has_changed |= std::exchange(flag, value) != value; };
   set(table.awaits_cutover, parts_.cutover.following.awaits_slots());
+  set(table.awaits_configuration, parts_.shared.reconciler.holds_clients());
   set(table.lacks_data, local_.lacks_data() && !engine_.loading);
   set(table.writes_held,
       VSWIM_RULE(hold_writes) && (changes.hand_over.holds_writes() || local_.holds_writes_to_stop()));

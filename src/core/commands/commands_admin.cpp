@@ -125,8 +125,10 @@ void reset(Components& c, const Invocation& call) {
   if (!c.local.is_replica_role() && !c.local.copy_left && c.local.engine.report.keys != 0)
     return refuse("ERR CLUSTER RESET can't be called with master nodes containing keys");
   const auto epoch = hard ? 0 : std::max(c.epoch.current(), c.local.view.epoch_of(c.local.shard()));
-  leave(c, call, contract::RemoveFromCluster{{}, c.local.self(), hard, false},
-        then_empty(c, [=, &c](bool) { c.epoch.on_cluster_reset(epoch, hard); }));
+  leave(c, call, contract::RemoveFromCluster{{}, c.local.self(), hard, false}, then_empty(c, [=, &c](bool) {
+          c.epoch.on_cluster_reset(epoch, hard);
+          c.shared.store.clear();
+        }));
 }
 
 Reply failover(Components& c, const Arguments& a) {

@@ -50,6 +50,14 @@ void ConfigurationSync::compare(const ServerAddress& primary, const std::string&
   auto& difference = s_.difference.emplace(
       source::compare_configuration(primary.text(), source_replies, own_replies, earlier));
   if (settings_.policy().has_all_databases) difference.obstacle.clear();
+  std::erase_if(difference.user_changes, [&](const auto& command) {
+    if (command.size() < 3 || shared_.document().managed({shared::Kind::user, command[2]}) == nullptr)
+      return false;
+    difference.remarks.push_back(
+        "user " + command[2] +
+        " differs in the other cluster, and is not copied because SWIM.ALL manages it here");
+    return true;
+  });
   if (!difference.user_changes.empty())
     run_here(difference.user_changes, [this](const auto& response) { on_users_changed(response); });
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "core/cutover/following.hpp"
+#include "core/shared/store.hpp"
 #include "core/source/configuration.hpp"
 
 namespace vswim::core::cutover {
@@ -9,8 +10,8 @@ namespace vswim::core::cutover {
 class ConfigurationSync : Component {
  public:
   ConfigurationSync(Services& services, SourceClient& client, const Following& following,
-                    const ShardCutover& machine)
-      : Component(services), client_(client), following_(following), machine_(machine) {}
+                    const ShardCutover& machine, const shared::Store& shared)
+      : Component(services), client_(client), following_(following), machine_(machine), shared_(shared) {}
 
   void step();
   void reset() { s_ = {}; }
@@ -26,6 +27,7 @@ class ConfigurationSync : Component {
   SourceClient& client_;
   const Following& following_;
   const ShardCutover& machine_;
+  const shared::Store& shared_;
   struct State {
     Requester requester;
     std::optional<source::ConfigurationDifference> difference;

@@ -20,12 +20,13 @@ struct Cutover {
   PrimaryChanges& changes;
   Lingering& lingering;
   Newcomer& newcomer;
+  const shared::Store& shared;
 
   ShardCutover machine{};
   SourceClient client{services};
   Following following{services, client, changes.restart, machine};
   Safeguards safeguards{services, changes.restart, following, machine};
-  ConfigurationSync configuration{services, client, following, machine};
+  ConfigurationSync configuration{services, client, following, machine, shared};
   Recorder recorder{services, lingering, following, safeguards, machine};
   Placing placing{services, changes, newcomer, following, safeguards, machine};
   Fencing fencing{services, client, following, recorder, machine};

@@ -60,11 +60,15 @@ constexpr std::tuple fields{Field{"port", &NodeInfo::port, port, Rule::always},
                             Field{"announced", &NodeInfo::unannounced, flag("no")},
                             Field{"saves", &NodeInfo::lacks_room, flag("no")},
                             Field{"linked", &NodeInfo::lacks_link, flag("no")},
+                            Field{"appends", &NodeInfo::lacks_file, flag("no")},
                             Field{"seed", &NodeInfo::is_no_seed, flag("no")},
                             Field{"resumed", &NodeInfo::resumed, flag("yes")},
                             Field{"loads", &NodeInfo::loads_files, flag("files")},
                             Field{"modules", &NodeInfo::modules, list_of(any_text())},
                             Field{"modules-in-cluster", &NodeInfo::modules_in_cluster, list_of(any_text())},
+                            Field{"shares", &NodeInfo::shares_configuration, flag("yes")},
+                            Field{"shared-origin", &NodeInfo::shared_origin, number(), Rule::lenient},
+                            Field{"shared-digest", &NodeInfo::shared_digest, number(), Rule::lenient},
                             Field{"health", &NodeInfo::health, health, Rule::always}};
 }  // namespace info_record
 

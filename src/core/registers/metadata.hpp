@@ -41,6 +41,7 @@ struct NodeInfo {
   bool unannounced = false;    // The Sentinel port does not list it among the replicas.
   bool lacks_room = false;     // It would refuse writes as a primary, because its disk or its memory is full.
   bool lacks_link = false;     // It is a replica, and has had no link to a primary for some seconds.
+  bool lacks_file = false;     // as in EngineReport
   bool is_no_seed = false;     // This server of a set has swim.seeds, and is not known to be among them.
   bool deaf = false;           // no datagrams come to its bus port
   bool takes_wishes = false;   // it knows FailoverWish
@@ -58,6 +59,8 @@ struct NodeInfo {
   std::uint16_t sentinel_port = 0;
   std::uint64_t loaded_reign = 0;  // while it has only what it loaded (EngineReport)
   std::vector<std::string> modules{}, modules_in_cluster{};  // as in Settings; older releases tell of none
+  bool shares_configuration = false;                         // It knows SWIM.ALL.
+  std::uint64_t shared_origin = 0, shared_digest = 0;        // of its shared::Document
   // Among equal copies, a server that lacks room is the last to take over.
   std::uint32_t rank() const { return lacks_room ? UINT32_MAX : priority; }
   friend bool operator==(const NodeInfo&, const NodeInfo&) = default;

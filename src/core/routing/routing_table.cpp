@@ -41,6 +41,7 @@ Decision decide_outside(const RoutingTable& table, const RouteQuery& query, Inst
 }  // namespace
 
 Decision decide(const RoutingTable& table, const RouteQuery& query, Instant now) {
+  if (table.awaits_configuration) return Decision::hold;
   const auto owner = table.owner[query.slot];
   if (owner == RoutingTable::unowned) return decide_outside(table, query, now);
   if (table.handed_over) return table.routes[owner].known ? Decision::moved : Decision::clusterdown;
@@ -58,11 +59,11 @@ Decision decide(const RoutingTable& table, const RouteQuery& query, Instant now)
 bool serves_as_ever(const RoutingTable& table, Slot slot, Instant now) {
   return table.served[slot] && table.mode[slot] == SlotMode::stable && table.owner[slot] == table.own_route &&
          table.primary_here && table.cluster_ok && !table.handed_over && !table.writes_held &&
-         leased(table, now);
+         !table.awaits_configuration && leased(table, now);
 }
 
 Decision decide_keyless_write(const RoutingTable& table, Instant now, bool flushes) {
-  if (table.arriving) return Decision::hold;
+  if (table.arriving || table.awaits_configuration) return Decision::hold;
   if (!table.primary_here || !leased(table, now)) return Decision::clusterdown;
   return table.writes_held || (flushes && table.flushes_wait) ? Decision::hold : Decision::serve;
 }

@@ -65,6 +65,8 @@ struct RoutingTable {
 
   DataPolicy policy = cluster_policy;
   bool awaits_cutover = false;  // Its slots are still served by a source cluster.
+  bool awaits_configuration =
+      false;  // Its users may be out of date, so commands wait (shared/reconciler.hpp).
   bool admits_replicas =
       false;  // This primary cannot save, and answers PING all the same so that a replica can connect.
   bool hands_over = false;       // FAILOVER was said to this primary

@@ -20,6 +20,10 @@ void Outbox::send(const NodeId& to, const status::Message& message) {
   operate(contract::SendToCore{to, status::encode_status(message)});
 }
 
+void Outbox::send(const NodeId& to, const shared::Message& message) {
+  operate(contract::SendToCore{to, shared::encode_message(message)});
+}
+
 void Outbox::reply(std::optional<CommandTicket> client, Reply reply) {
   if (client && clients_.erase(*client) != 0) output_.replies.push_back({*client, std::move(reply)});
 }

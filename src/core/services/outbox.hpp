@@ -4,6 +4,7 @@
 #include "core/core.hpp"
 #include "core/messages/core_messages.hpp"
 #include "core/messages/migration_messages.hpp"
+#include "core/messages/shared_messages.hpp"
 #include "core/messages/status_messages.hpp"
 
 namespace vswim::core {
@@ -27,6 +28,7 @@ class Outbox {
   void send(const NodeId& to, const CoreMessage& message);
   void send(const NodeId& to, const MigrationMessage& message);
   void send(const NodeId& to, const status::Message& message);
+  void send(const NodeId& to, const shared::Message& message);
   void ask_for_facts(const NodeId& node) { send(node, status::Question{status::of_a_server, false}); }
 
   // A client gets one reply. Further ones are dropped, and so is a reply to a client that has gone.

@@ -4,6 +4,7 @@
 #include "core/formation/places.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/status/module_warnings.hpp"
+#include "core/status/shared_warnings.hpp"
 #include "core/status/verdict.hpp"
 
 namespace vswim::core::status {
@@ -103,6 +104,18 @@ bool has_lost_servers_of_a_shard(const Cluster& cluster, std::int64_t replicas) 
   return failed > replicas;
 }
 
+void add_shared_facts(const Components& c, Facts& facts) {
+  const auto& store = c.shared.store;
+  if (!store.is_open()) return;
+  const auto fingerprints = store.server().fingerprints();
+  facts.user_fingerprint = fingerprints.users;
+  facts.library_fingerprint = fingerprints.libraries;
+  facts.setting_fingerprint = fingerprints.settings;
+  facts.shared_is_unconfirmed = c.shared.reconciler.is_unconfirmed();
+  facts.shared_has_failed = !store.progress().failures.empty() || !store.progress().save_error.empty();
+  facts.shared_is_ignored = c.local.settings.ignores_shared_configuration;
+}
+
 std::vector<NodeId> ids_of(std::string_view text) {
   std::vector<NodeId> ids;
   for (const auto word : split(text, ',')) {
@@ -196,6 +209,7 @@ Facts own_facts(const Components& c) {
   facts.fitness = c.changes.substitution.fitness();
   facts.gives_way = !c.changes.kinship.went_on();
   facts.moves = own_moves(c);
+  add_shared_facts(c, facts);
   facts.lacks_tcp = ids_of(c.local.provider_field("swim_not_reached_by_tcp"));
   facts.lacks_udp = ids_of(c.local.provider_field("swim_not_reached_by_udp"));
   for (std::size_t slot = 0; c.local.primary_here && slot < slot_count; ++slot) {
@@ -257,6 +271,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   }
   std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
+  for (auto& warning : shared_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   if (c.policy.rebalances() && has_lost_servers_of_a_shard(cluster, c.local.settings.replicas))
     cluster.warnings.emplace_back(
         "if the servers that are down were removed to scale the cluster down, start them again, and run "

@@ -25,6 +25,7 @@
 #include "module/filter/filter.hpp"
 #include "module/keyspace/keyspace.hpp"
 #include "module/server_api/api.hpp"
+#include "module/shared/shared_host.hpp"
 
 namespace vswim::module {
 
@@ -50,6 +51,7 @@ struct CommandContext {
   InfoCommand& info;
   Publications& publications;
   GracefulEnd& graceful_end;
+  SharedHost& shared;
 
   // Runs before this CLUSTER command, which has to see what was done just before it.
   std::function<void(std::string_view subcommand)> bring_up_to_date;
@@ -60,6 +62,7 @@ struct CommandContext {
   std::function<void(Ctx*, core::CommandTicket, std::vector<String*>& words)> run_named_migrate;
   std::function<void(bool failover_asked)> stop_serving;
   std::function<bool()> abort_shutdown;  // It returns false if no shutdown is being prepared.
+  ClusterCommands::Ask ask_all;          // It passes SWIM.ALL to Core.
 };
 
 }  // namespace vswim::module

@@ -206,9 +206,13 @@ void answer_wait(const CommandContext& context, Ctx* ctx, const std::vector<Stri
   context.confirmations.wait(ctx, number(1), milliseconds(number(2)));
 }
 
-bool before_acl(Filter& filter, const Call&) {
+bool before_acl(Filter& filter, const Call& call) {
   filter.access.users_changed();
-  return false;
+  filter.has_seen_acl_command = true;
+  if (!filter.situation.manages_users || call.arguments.count != 2 || !call.arguments.has(1, "load"))
+    return false;
+  filter.replacement.order(call, Order::act, call.command.checks);
+  return true;
 }
 
 bool before_waitaof(Filter& filter, const Call& call) {

@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "module/commands/all_command.hpp"
 #include "module/commands/cluster_command.hpp"
 #include "module/commands/command_context.hpp"
 #include "module/commands/config_command.hpp"
@@ -77,7 +78,7 @@ constexpr SpecialCommand special_commands[] = {
     {.kind = Special::password, .before = before_password},
     {.kind = Special::replconf, .before = before_replconf},
     {.kind = Special::psync, .before = before_psync},
-    {.kind = Special::acl, .before = before_acl},
+    {.kind = Special::acl, .before = before_acl, .answer = answer_acl_load},
     {.kind = Special::functions, .before = before_function},
 
     // ---- what a member of a cluster does not run ----

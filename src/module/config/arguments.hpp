@@ -18,7 +18,8 @@ struct OwnSettings {
   OwnSettings();  // the defaults of the table below
 
   std::string seeds, follow, bind, secret_file, cluster_name, migratable_modules;
-  std::string sidecar;
+  std::string sidecar, local_settings;
+  bool ignore_cluster_config = false;
   Secrets secrets;  // of swim.secret, or of the secret file
   std::int64_t lease_ttl_ms = 0, tolerated_losses = 0, core_stall_limit_ms = 0;
   std::int64_t migration_bytes_per_second = 0, shards = 0, replicas = 0;
@@ -105,6 +106,13 @@ inline constexpr Setting own_settings[] = {
     {"secret", SecretSetting{}, Changed::by_restart, "the secret itself, instead of a file"},
     {"cluster-name", TextSetting{&OwnSettings::cluster_name}, Changed::by_restart,
      "nodes with another name stay out; needs a secret"},
+    {"local-settings", TextSetting{&OwnSettings::local_settings}, Changed::by_config_set,
+     "settings for which this server [keeps its own value](configuration.md#exceptions), separated by "
+     "commas"},
+    {"ignore-cluster-config", YesNoSetting{&OwnSettings::ignore_cluster_config, false},
+     Changed::by_config_set,
+     "this server applies nothing from `SWIM.ALL`, which is [the way back from a "
+     "lockout](configuration.md#after-a-lockout)"},
     {"lease-ttl-ms", NumberSetting{&OwnSettings::lease_ttl_ms, 1'000, 100, 60'000}, Changed::by_restart,
      "a primary without contact serves for so long; the loss of a machine costs a little more"},
     {"adaptive-lease", YesNoSetting{&OwnSettings::adaptive_lease, false}, Changed::by_restart,

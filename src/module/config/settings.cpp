@@ -10,6 +10,7 @@
 #include "core/protocol/info.hpp"
 #include "module/config/bind_names.hpp"
 #include "module/config/configuration_file.hpp"
+#include "module/config/replication_login.hpp"
 #include "module/config/tls_settings.hpp"
 #include "module/config/warnings.hpp"
 #include "module/keyspace/plain_strings.hpp"
@@ -17,7 +18,6 @@
 #include "module/server_api/users.hpp"
 #include "runtime/replace_file.hpp"
 #include "runtime/state_file.hpp"
-#include "seal/digest.hpp"
 #include "sentinel/settings.hpp"
 
 namespace vswim::module {
@@ -67,20 +67,6 @@ decltype(sentinel::Settings::tls) sentinel_tls(const ServerSettings& server, con
   return nullptr;
 }
 
-// Returns nothing if there is no such user. One who is switched off may run no command.
-std::optional<bool> may_run(const Api& api, std::string_view name,
-                            std::initializer_list<std::string_view> command) {
-  Strings words(api);
-  words.add(name);
-  for (const auto word : command) words.add(word);
-  User* user = api.GetModuleUserFromUserName(words.data()[0]);
-  if (user == nullptr) return std::nullopt;
-  const bool is_allowed =
-      api.ACLCheckCommandPermissions(user, words.data() + 1, static_cast<int>(command.size())) == api_ok;
-  api.FreeModuleUser(user);
-  return is_allowed && !rules_of(api, words.data()[0]).empty();
-}
-
 sentinel::User sentinel_user(const Api& api, std::string_view name) {
   Strings words(api);
   words.add(name);
@@ -91,22 +77,6 @@ sentinel::User sentinel_user(const Api& api, std::string_view name) {
   }
   result.may_fail_over = may_run(api, name, {"failover"}).value_or(false);
   return result;
-}
-
-// This is false where the outcome is not known: where certificates stand for users, and where another module may authenticate a
-// user who is missing or has no password.
-bool refuses_own_replication_login(const Api& api, const ServerSettings& server, bool has_other_modules) {
-  const auto by_certificate = server.text("tls-auth-clients-user");
-  if (!by_certificate.empty() && by_certificate != "off") return false;
-  const auto configured = server.text("primaryuser"), password = server.text("primaryauth");
-  const auto name = configured.empty() || password.empty() ? "default" : configured;
-  const auto may_sync = may_run(api, name, {"psync", "?", "-1"});
-  if (!may_sync.value_or(has_other_modules)) return true;
-  const auto user = sentinel_user(api, name);
-  if (user.needs_no_password)
-    return configured.empty() && !password.empty();  // AUTH with one argument is an error then.
-  if (user.password_hashes.empty()) return !has_other_modules;
-  return std::ranges::count(user.password_hashes, seal::sha256_hex(password)) == 0;
 }
 
 std::shared_ptr<const sentinel::Settings> for_sentinel(const Settings& all, const Log& log) {
@@ -151,6 +121,8 @@ core::Settings Settings::for_core() const {
   settings.takes_strings = writes_plain_strings(api_);
   settings.tells_link = settings.names_keys = settings.takes_wishes = true;
   settings.clear_bus = server_.yes("tls-cluster") && own.secrets.empty();
+  settings.has_secret = !own.secrets.empty();
+  settings.ignores_shared_configuration = own.ignore_cluster_config;
   settings.migration_bytes_per_second = own.migration_bytes_per_second;
   settings.serve_without_majority = own.serve_without_majority;
   settings.core_stall_limit = milliseconds(own.core_stall_limit_ms);
@@ -272,7 +244,9 @@ std::string Settings::configuration_path() const {
 bool Settings::read_users() {
   sentinel::Users users;
   for (const auto name : split_words(own.sentinel_users)) users.emplace(name, sentinel_user(api_, name));
-  const bool fails = refuses_own_replication_login(api_, server_, !modules_.empty());
+  const ReplicationLogin login{std::string(server_.text("primaryuser")),
+                               std::string(server_.text("primaryauth"))};
+  const bool fails = refuses_login(api_, server_, login, login.user(), !modules_.empty());
   const bool login_changed = std::exchange(replication_login_fails_, fails) != fails;
   return std::exchange(sentinel_users_, users) != users || login_changed;
 }

@@ -113,6 +113,7 @@ void Filter::look_at(FilterCtx* filter, bool by_own_name) {
 void Filter::on_own_name(const Arguments& arguments, ClientState* client) {
   const std::string name(OrderNames::behind_prefix(arguments[0]));
   if (client) drop_order_word(*client);
+  if (equal_ignoring_case(name, "all")) return;
   const bool subcommand = is_status_question(name) || equal_ignoring_case(name, "follow");
   if (!client || !(subcommand || (!table.policy.routes_by_slot && equal_ignoring_case(name, "cluster"))))
     return replacement.disown(arguments, client);

@@ -164,9 +164,10 @@ class Filter {
   UntouchedKeys untouched{api, router};
   CommandQueues queues{api};
   Counters counters;
-  std::set<std::uint64_t> put_off;  // clients whose command CLIENT PAUSE may still hold in the server
-  bool somebody_may_wait = false;   // false: no client has a waiting_slot
-  bool ends_by_force = false;       // SHUTDOWN with FORCE
+  std::set<std::uint64_t> put_off;    // clients whose command CLIENT PAUSE may still hold in the server
+  bool somebody_may_wait = false;     // false: no client has a waiting_slot
+  bool has_seen_acl_command = false;  // The host clears it.
+  bool ends_by_force = false;         // SHUTDOWN with FORCE
 
  private:
   void look_at(FilterCtx* filter, bool by_own_name);

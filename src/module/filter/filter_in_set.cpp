@@ -46,7 +46,8 @@ void Filter::on_data_in_set(const Call& call) {
     on_watch(call, false);
   }
   const Instant now = time_for(command);
-  if (core::leads_set(table, now) && !table.writes_held && !confirms(client)) return let_into_set(call, now);
+  if (core::leads_set(table, now) && !table.writes_held && !table.awaits_configuration && !confirms(client))
+    return let_into_set(call, now);
 
   if (situation.loading) return;  // the server says so
   if (client.in_transaction && !in_server_transaction(api, client)) client.end_transaction();

@@ -28,6 +28,7 @@ struct Situation {              // kept up to date by the host
   bool allow_reads_when_down = false;
   bool allow_pubsubshard_when_down = true;
   bool counting_usage = false;  // of slots: somebody looks at a client before each of its commands
+  bool manages_users = false;   // SWIM.ALL may have set users that ACL LOAD would replace.
   bool exporting = false;       // slots are being copied to another shard
   bool confirms = false;        // whoever has not chosen is answered when no failover can lose it
   bool server_transactions =
@@ -103,7 +104,11 @@ class Router {
   // What the server checks before it runs such a command, by what its script declares.
   unsigned checks_of(const Command& command, const Arguments& arguments);
   ScriptTraits traits_of(const Command& command, const Arguments& arguments);
-  void functions_changed() { scripts_.functions_changed(); }
+  void functions_changed() {
+    scripts_.functions_changed();
+    have_functions_changed = true;
+  }
+  bool have_functions_changed = false;  // The host clears it.
 
   bool runs_without_client = false;  // A command runs from a timer (detached_runs.hpp).
 

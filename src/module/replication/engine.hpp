@@ -83,6 +83,7 @@ class Engine {
   void on_sync_loading(const std::filesystem::path& dump, std::optional<core::KnowHistory> source);
   RejectedWrites rejected_writes;
   AofMarks aof_marks;
+  bool has_current_aof() const { return has_aof() && unwritten_aof(); }
   void mark_aof();             // at each beat of the server's timer, and before the data may become another's
   bool has_databases = false;  // above 0
   std::uint64_t keys() const;

@@ -155,6 +155,7 @@ using ApplyFunction = int (*)(Ctx*, void*, String**);
   X(int, CreateCommand, (Ctx*, const char*, CommandFunction, const char*, int, int, int))                    \
   X(CommandHandle*, GetCommand, (Ctx*, const char*))                                                         \
   X(int, SetCommandInfo, (CommandHandle*, const CommandInfo*))                                               \
+  X(int, SetCommandACLCategories, (CommandHandle*, const char*))                                             \
   X(void*, Alloc, (std::size_t))                                                                             \
   X(int, PublishMessage, (Ctx*, String*, String*))                                                           \
   X(int, PublishMessageShard, (Ctx*, String*, String*))                                                      \

@@ -23,4 +23,17 @@ std::vector<std::string> rules_of(const Api& api, String* name) {
   return words;
 }
 
+std::optional<bool> may_run(const Api& api, std::string_view name,
+                            std::initializer_list<std::string_view> command) {
+  Strings words(api);
+  words.add(name);
+  for (const auto word : command) words.add(word);
+  User* user = api.GetModuleUserFromUserName(words.data()[0]);
+  if (user == nullptr) return std::nullopt;
+  const bool is_allowed =
+      api.ACLCheckCommandPermissions(user, words.data() + 1, static_cast<int>(command.size())) == api_ok;
+  api.FreeModuleUser(user);
+  return is_allowed && !rules_of(api, words.data()[0]).empty();
+}
+
 }  // namespace vswim::module

@@ -1,6 +1,7 @@
 // The ACL users of the server.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -11,5 +12,8 @@ namespace vswim::module {
 // The words of a user's ACL rules. There are none for a user who is switched off or does not exist.
 std::vector<std::string> rules_of(const Api& api, String* name);
 std::vector<std::string> rules_of(const Api& api, User* user);
+// Returns nothing if there is no such user. One who is switched off may run no command.
+std::optional<bool> may_run(const Api& api, std::string_view name,
+                            std::initializer_list<std::string_view> command);
 
 }  // namespace vswim::module

@@ -1,0 +1,335 @@
+#!/usr/bin/python3
+"""SWIM.ALL changes settings, users and functions on all servers, and they stay changed."""
+import concurrent.futures
+import json
+import shutil
+
+import pytest
+
+from harness import Cluster, Skipped, Writer, check, equal, main, wait_until
+from processes import new_folder
+from resp import RespError
+from sets import DataSet
+from test_release_upgrade import PREVIOUS
+from test_standby import source_cluster, standby_of
+
+pytestmark = pytest.mark.module_only("a native cluster has no such command")
+
+SECRET = {"swim.secret": "5" * 64}
+FILE = "nodes.conf.swim.shared"
+
+
+def library(name="lib", reply="hello", padding=0):
+    return f"#!lua name={name}\nserver.register_function('{name}_f', function() return '{reply}' end)\n--" + "x" * padding
+
+
+def formed(shards=2, config=None, start=None):
+    cluster = Cluster(2 * shards, config=SECRET | {"swim.shards": shards} | (config or {}))
+    for server in cluster:
+        server.config["swim.seeds"] = ",".join(f"{one.host}:{one.port}" for one in cluster)
+    (start or Cluster.start)(cluster)
+    wait_until(lambda: cluster[0].call("SWIM.STATUS")[0].startswith("OK"), "the cluster has formed", 90)
+    return cluster
+
+
+def change(server, *command):
+    equal(server.call("SWIM.ALL", *command), "OK", f"SWIM.ALL {command[:3]}")
+
+
+def refused(server, reason, *command):
+    reply = server.ask("SWIM.ALL", *command)
+    check(isinstance(reply, RespError) and reason in str(reply), f"SWIM.ALL {command[:3]} is refused with {reason!r}: {reply}")
+    return str(reply)
+
+
+def shown(server, what):
+    return "\n".join(server.call("SWIM.ALL", what))
+
+
+def logs_in(server, user, password):
+    client = server.connect()
+    try:
+        return client.ask("AUTH", user, password) == "OK"
+    finally:
+        client.close()
+
+
+def setting(server, name):
+    return server.call("CONFIG", "GET", name)[1]
+
+
+def warnings(server):
+    return " ".join(json.loads(server.call("SWIM.STATUS", "JSON"))["warnings"])
+
+
+def wipe(server):
+    for path in set(server.folder.iterdir()) - {server.log_path}:
+        shutil.rmtree(path) if path.is_dir() else path.unlink()
+
+
+@pytest.mark.smoke
+@pytest.mark.also_on("8.0")
+def test_changes_reach_all_servers_and_can_be_listed_and_unset():
+    data = DataSet(2, 1, config=SECRET).start()
+    replica, (arbiter,) = data.replicas()[0], data.arbiters
+    change(replica, "CONFIG", "SET", "Lua-Time-Limit", 7000, "client-output-buffer-limit", "pubsub 1mb 0 0")
+    change(arbiter, "config", "set", "client-output-buffer-limit", "slave 2mb 0 0")
+    change(replica, "ACL", "SETUSER", "app", "on", ">pass word", "+get", "(~other:* +set)")
+    change(arbiter, "ACL", "SETUSER", "app", "~app:*")
+    change(replica, "FUNCTION", "LOAD", library())
+    for server in data.all:
+        equal(setting(server, "busy-reply-threshold"), "7000", f"the setting at {server}")
+        check(logs_in(server, "app", "pass word"), f"the user at {server}")
+        equal([server.ask("ACL", "DRYRUN", "app", *words) for words in (["GET", "app:1"], ["SET", "other:1", 1])], ["OK"] * 2, "rules")
+        equal((server.folder / FILE).stat().st_mode & 0o777, 0o600, "the mode of the file")
+    equal([len(server.call("FUNCTION", "LIST")) for server in data.all], [1, 1, 0], "the libraries")
+    listed = shown(arbiter, "LIST")
+    check("pubsub 1mb 0 0 slave 2mb 0 0" in listed and "(1 password)" in listed and "#" not in listed, listed)
+    equal(shown(replica, "DIFF"), "No differences between 3 servers.", "SWIM.ALL DIFF")
+    change(replica, "UNSET", "CONFIG", "busy-reply-threshold")
+    change(replica, "FUNCTION", "DELETE", "lib")
+    equal((setting(arbiter, "busy-reply-threshold"), replica.call("FUNCTION", "LIST")), ("7000", []), "what is left")
+    arbiter.kill()
+    equal(setting(arbiter.start(), "busy-reply-threshold"), "5000", "an unset setting after a restart")
+
+
+def test_everything_outlasts_the_replacement_of_every_server():
+    cluster = formed()
+    change(cluster[0], "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+    change(cluster[1], "FUNCTION", "LOAD", library(padding=1_000_000))
+    change(cluster[2], "CONFIG", "SET", "maxmemory", "300mb")
+    for server in cluster:
+        server.terminate()
+        server.wait_exit()
+        wipe(server)
+        server.start()
+        wait_until(lambda: server.call("SWIM.READY") and server.call("SWIM.STATUS")[0].startswith("OK"), f"{server} is ready", 90)
+    for server in cluster:
+        equal((logs_in(server, "app", "secret"), setting(server, "maxmemory")), (True, str(300 << 20)), f"the values at {server}")
+    equal([primary.call("FCALL", "lib_f", 0) for primary, _, _ in cluster.shards()], ["hello"] * 2, "the function")
+
+
+def test_a_server_that_was_away_neither_serves_nor_spreads_a_deleted_user():
+    data = DataSet(3, 0, config=SECRET | {"user": "old on >secret ~* +@all"}).start()
+    primary, (away, _) = data.primary(), data.replicas()
+    primary.call("SET", "key", "value")
+    change(primary, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+    change(primary, "ACL", "SETUSER", "kept", "on", ">revoked", ">valid", "+@all")
+    away.kill()
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "SETUSER", "kept", "resetpass", ">valid"), "the password is revoked")
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "DELUSER", "app", "old"), "the users are deleted")
+    for server in data.running():
+        server.stop()
+    away.start()
+    check(logs_in(away, "app", "secret"), "a server that reaches nobody uses its own file")
+    early = away.connect()
+    early.call("AUTH", "kept", "revoked")
+    wait_until(lambda: "may be out of date" in warnings(away), "the status says so")
+    refused(away, "nothing was changed: a change needs 2 of the 3 members", "ACL", "SETUSER", "app", "+get")
+    away.runs_longer_than(5, "the revocation is too old to be on its way")
+    for server in data.servers:
+        server.cont()
+    users = ["default", "kept"]
+    wait_until(lambda: all(server.call("ACL", "USERS") == users for server in data.servers), "the users are gone everywhere")
+    with pytest.raises(OSError):
+        early.call("PING")
+    data.wait_whole()
+    for server in data.servers:
+        server.kill()
+    equal(away.start().call("ACL", "USERS"), users, "the users right after a restart, although the file defines one")
+
+
+def test_concurrent_changes_of_one_user_all_take_effect():
+    cluster = formed()
+
+    def add_passwords(server):
+        for number in range(8):
+            change(server, "ACL", "SETUSER", "app", "on", f">{server.name}-{number}")
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(add_passwords, cluster))
+    equal([next(line for line in server.call("ACL", "LIST") if "app" in line).count("#") for server in cluster], [32] * 4, "passwords")
+
+
+@pytest.mark.also_on("8.0")
+def test_harmful_changes_are_refused_before_anything_changes():
+    data = DataSet(2, 0, config=SECRET).start()
+    first = data.all[0]
+    data.primary().call("FUNCTION", "LOAD", library())
+    data.wait_replicated()
+    for reason, *command in [
+        ("single server", "CONFIG", "SET", "hz", 20, "port", 1), ("before a server loads", "CONFIG", "SET", "appendonly", "yes"),
+        ("immutable", "CONFIG", "SET", "databases", 3), ("Unknown option", "CONFIG", "SET", "nosuch", 1),
+        ("'maxmemory-policy'", "CONFIG", "SET", "hz", 20, "maxmemory-policy", "x"), ("syntax", "CONFIG", "SET", "hz", 20, "port"),
+        ("would evict", "CONFIG", "SET", "maxmemory", "10kb"), ("could no longer log in", "CONFIG", "SET", "requirepass", "x"),
+        ("could no longer log in", "CONFIG", "SET", "masterauth", "x"), ("modifier '+nosuch'", "ACL", "SETUSER", "app", "+nosuch"),
+        ("no user would be left", "FORCE", "ACL", "SETUSER", "default", "-@admin"), ("cannot be removed", "ACL", "DELUSER", "default"),
+        ("Error compiling", "FUNCTION", "LOAD", "#!lua name=x\n("), ("already exists", "FUNCTION", "LOAD", library(reply="new")),
+        ("at most 4 MiB", "FUNCTION", "LOAD", library("big", padding=5 << 20)), ("is not managed", "UNSET", "USER", "default"),
+        ("admit nobody", "CONFIG", "SET", "maxclients", 1),
+        ("unknown subcommand", "FLUSHALL"), ("open files", "CONFIG", "SET", "maxclients", 4_000_000_000),
+    ]:  # fmt: skip
+        refused(first, reason, *command)
+    check("hunter2" not in refused(first, "does not exist", "ACL", "SETUSER", "app", "<hunter2"), "the reply has no password")
+    equal(first.connect().pipeline([["MULTI"], ["SWIM.ALL", "LIST"], ["EXEC"]])[-1][0].args[0][:16], "ERR SWIM.ALL has", "in MULTI")
+    first.call("ACL", "SETUSER", "weak", "on", "nopass", "+@all", "-config")
+    weak = first.connect()
+    weak.call("AUTH", "weak", "any")
+    check("NOPERM" in str(weak.ask("SWIM.ALL", "CONFIG", "SET", "hz", 20)), "the inner command needs its right")
+    first.call("ACL", "SETUSER", "weak", "+config", "-swim.all")
+    check("NOPERM" in str(weak.ask("SWIM.ALL", "CONFIG", "SET", "hz", 20)), "the outer command needs its right")
+    first.call("ACL", "DELUSER", "weak")
+    equal((shown(first, "LIST"), shown(first, "DIFF")), ("Nothing is managed.", "No differences between 2 servers."), "the result")
+    equal((setting(first, "hz"), data.primary().call("FCALL", "lib_f", 0)), ("10", "hello"), "the old values")
+
+
+def test_without_a_secret_differences_are_shown_and_nothing_can_be_changed():
+    cluster = Cluster(2).start()
+    cluster.create_small(cluster[:], [])
+    cluster[0].call("CONFIG", "SET", "maxmemory", "1gb")
+    cluster[0].call("ACL", "SETUSER", "app", "on", ">secret")
+    cluster[1].call("FUNCTION", "LOAD", library())
+    check("differ in their users and functions and important settings" in warnings(cluster[0]), warnings(cluster[0]))
+    headings = [line for line in cluster[1].call("SWIM.ALL", "DIFF") if not line.startswith(" ")]
+    equal(headings, ["setting maxmemory", "user app", "library lib"], "what differs")
+    refused(cluster[0], "needs a cluster secret", "ADOPT", "USERS")
+
+
+def test_a_password_is_rotated_under_writers_without_a_failed_call_or_a_full_sync():
+    cluster = formed(config={"slowlog-log-slower-than": 0})
+    admins = [server.connect() for server in cluster]
+    writer = Writer(cluster.addresses, pace_s=0.005, timeout_s=30)
+    writer.start()
+    syncs = [server.fields("INFO", "stats")["sync_full"] for server in cluster]
+    change(cluster[0], "ACL", "SETUSER", "replicator", "on", ">old-password", "+psync", "+replconf", "+ping")
+    for command in [
+        ("CONFIG", "SET", "primaryuser", "replicator", "primaryauth", "old-password"), ("ACL", "SETUSER", "replicator", ">new-password"),
+        ("CONFIG", "SET", "primaryauth", "new-password"), ("ACL", "SETUSER", "replicator", "<old-password"),
+    ]:  # fmt: skip
+        change(cluster[1], *command)
+        for admin in admins:
+            admin.call("CLIENT", "KILL", "TYPE", "REPLICA")
+        cluster.wait_ok()
+    refused(cluster[0], "could no longer log in", "ACL", "DELUSER", "replicator")
+    refused(cluster[0], "FORCE UNSET", "UNSET", "CONFIG", "primaryauth")
+    writer.stop()
+    equal((writer.writes > 0, writer.outages), (True, []), "the writes and the failed calls")
+    equal([server.fields("INFO", "stats")["sync_full"] for server in cluster], syncs, "the full syncs")
+    for server in cluster:
+        told = str([server.call("SLOWLOG", "GET", -1), server.log(), shown(server, "LIST"), shown(server, "DIFF")])
+        check("-password" not in told, f"{server} shows no password")
+
+
+@pytest.mark.also_on("8.0", "8.1")
+def test_exceptions_local_changes_and_the_way_back_from_a_lockout():
+    data = DataSet(3, 0, config=SECRET)
+    for server in data.all:
+        server.config["aclfile"] = server.folder / "users.acl"
+        server.config["aclfile"].write_text("user old on >secret\n")
+    first, second, third = data.start().all
+    second.call("CONFIG", "SET", "swim.local-settings", "hz")
+    first.call("ACL", "SETUSER", "app", "on", ">forgotten", "+@all")
+    for command in ("CONFIG", "SET", "hz", 20), ("ADOPT", "USERS"), ("ACL", "DELUSER", "old"):
+        change(first, *command)
+    equal([setting(server, "hz") for server in data.all], ["20", "10", "20"], "the settings")
+    equal(third.connect().pipeline([["ACL", "LOAD"], ["ACL", "USERS"]]), ["OK", ["app", "default"]], "the users after ACL LOAD")
+    equal(third.connect().pipeline([["MULTI"], ["ACL", "LOAD"], ["ACL", "USERS"], ["EXEC"]])[-1], ["OK", ["app", "default"]], "in MULTI")
+    third.call("CONFIG", "SET", "hz", 30)
+    check(f"{third.port}: it was changed here" in shown(first, "DIFF"), shown(first, "DIFF"))
+    third.kill()
+    third.config["swim.ignore-cluster-config"] = "yes"
+    equal(third.start().call("ACL", "USERS"), ["default", "old"], "the users of the file")
+    wait_until(lambda: third.call("SWIM.ALL", "ACL", "SETUSER", "app", ">known"), "the user is repaired")
+    check(logs_in(first, "app", "known") and "swim.ignore-cluster-config" in warnings(first), "the others have the password")
+    third.call("CONFIG", "SET", "swim.ignore-cluster-config", "no")
+    wait_until(lambda: logs_in(third, "app", "known") and not logs_in(third, "old", "secret"), "it applies everything")
+
+
+def test_the_reply_names_a_server_that_cannot_apply_or_save():
+    data = DataSet(3, 0, config=SECRET).start()
+    primary, (replica, _) = data.primary(), data.replicas()
+    (replica.folder / FILE).mkdir()
+    check(f"{replica.port}" in refused(primary, "PARTIAL", "CONFIG", "SET", "hz", 20), "the server that cannot save")
+    equal(setting(replica, "hz"), "20", "the setting there")
+    (replica.folder / FILE).rmdir()
+    wait_until((replica.folder / FILE).is_file, "it saves by itself")
+    primary.call("CLIENT", "PAUSE", 600_000, "WRITE")
+    refused(replica, "cannot write at present", "FUNCTION", "LOAD", library())
+    primary.call("CLIENT", "UNPAUSE")
+    wait_until(lambda: replica.call("FUNCTION", "LIST") and not warnings(primary), "the library is loaded after the pause")
+    replica.kill()
+    (replica.folder / FILE).write_bytes((replica.folder / FILE).read_bytes()[:-1])
+    replica.start(wait=False)
+    check(replica.wait_exit() != 0 and f"{FILE} is damaged" in replica.log(), "a damaged file stops the start")
+
+
+def test_managed_libraries_prevail_and_do_not_clash_with_others():
+    cluster = Cluster(2, config=SECRET).start()
+    cluster.create_small(cluster[:], [])
+    change(cluster[0], "FUNCTION", "LOAD", library())
+    for command in ["FLUSH"], ["LOAD", "REPLACE", library(reply="other")]:
+        cluster[1].call("FUNCTION", *command)
+        wait_until(lambda: cluster[1].call("FCALL", "lib_f", 0) == "hello", "the managed library is back")
+    cluster[1].call("FUNCTION", "LOAD", library("own"))
+    refused(cluster[0], "own_f already exists", "FUNCTION", "LOAD", library("own").replace("name=own", "name=second"))
+
+
+@pytest.mark.also_on("8.0")
+def test_managed_values_are_in_effect_while_the_data_loads_even_from_another_folder():
+    cluster = Cluster(1, config=SECRET).start()
+    cluster.create_small(cluster[:], [])
+    server, folder = cluster[0], new_folder()
+    change(server, "ACL", "SETUSER", "app")
+    change(server, "CONFIG", "SET", "hash-max-listpack-value", 1000)
+    server.call("HSET", "key", "field", "x" * 500)
+    server.call("SAVE")
+    server.kill()
+    shutil.copy(server.folder / "dump.rdb", folder)
+    (folder / "nodes.conf.swim").symlink_to(server.folder / "nodes.conf.swim")  # CONFIG SET dir does that.
+    server.config["dir"] = folder
+    equal(server.start().call("ACL", "USERS"), ["app", "default"], "the users")
+    equal(wait_until(lambda: server.call("OBJECT", "ENCODING", "key"), "it serves"), "listpack", "the encoding")
+
+
+def test_a_standby_does_not_copy_a_user_that_it_manages():
+    source = source_cluster(1)
+    source[0].call("ACL", "SETUSER", "app", "on", ">secret")
+    first, _ = standby_of(source, 2, SECRET)
+    wait_until(lambda: first.call("SWIM.ALL", "ACL", "DELUSER", "app"), "the user is deleted")
+    wait_until(lambda: "SWIM.ALL manages it here" in "".join(first.call("SWIM.FOLLOW")), "a remark", 60)
+    equal(first.call("ACL", "USERS"), ["default"], "the users")
+
+
+def test_servers_with_different_documents_do_not_meet():
+    one, other, fresh = Cluster(3, config=SECRET).start()
+    refused(fresh, "has not joined", "ACL", "SETUSER", "app")
+    for slot, server in enumerate((one, other)):
+        server.call("CLUSTER", "ADDSLOTS", slot)
+        change(server, "ACL", "SETUSER", server.name, "on")
+    fresh.call("CLUSTER", "MEET", one.host, one.port)
+    wait_until(lambda: one.name in fresh.call("ACL", "USERS"), "a fresh server gets the users")
+    one.runs_longer_than(2, "it has published its digest")
+    check("CLUSTER RESET" in str(other.ask("CLUSTER", "MEET", one.host, one.port)), "MEET is refused")
+    other.call("CLUSTER", "RESET")
+    other.call("CLUSTER", "MEET", one.host, one.port)
+    wait_until(lambda: one.name in other.call("ACL", "USERS"), "it gets the users after CLUSTER RESET")
+    equal(one.call("ACL", "USERS"), ["default", one.name], "the users of the cluster")
+
+
+@pytest.mark.previous_release
+def test_a_cluster_with_an_older_release_refuses_changes_and_keeps_serving():
+    if not PREVIOUS.exists():
+        raise Skipped("the previous release is not built (tools/build-previous, which needs the git history)")
+
+    def start(cluster):
+        cluster[3].module = PREVIOUS
+        cluster.start()
+
+    cluster = formed(start=start)
+    check(f"{cluster[3].port}" in refused(cluster[0], "a release of valkey-swim without", "CONFIG", "SET", "hz", 20), "its name")
+    check("Not compared" in shown(cluster[0], "DIFF"), shown(cluster[0], "DIFF"))
+    equal([primary.call("FLUSHALL") for primary, _, _ in cluster.shards()], ["OK"] * 2, "writes")
+
+
+if __name__ == "__main__":
+    main()
