@@ -45,7 +45,10 @@ def measure(servers: list[Any], options: argparse.Namespace) -> dict[str, float]
         lambda number: first.call("SWIM.ALL", "CONFIG", "SET", "timeout", 2000 + number), options.rounds)
     for number in range(options.users):
         first.call("ACL", "SETUSER", f"user{number}", "on", f">password{number}", f"~user{number}:*", "+@read")
-    first.connect(timeout_s=60).call("SWIM.ALL", "ADOPT", "USERS")
+        # All servers share this machine's cores, and would lose their leases if they checked all users at the same moment.
+        if number % 100 == 99 or number == options.users - 1:
+            first.connect(timeout_s=60).call("SWIM.ALL", "ADOPT", "USERS")
+            time.sleep(1)
     results["idle bytes with managed users"] = idle_bytes_per_second(len(servers), options.idle)
     results["seconds for SWIM.ALL with managed users"] = median_seconds(
         lambda number: first.call("SWIM.ALL", "ACL", "SETUSER", "user0", f">another{number}"), options.rounds)

@@ -9,6 +9,11 @@ namespace {
 
 constexpr Duration vote_timeout = seconds(2), apply_timeout = seconds(5), retry_time = seconds(15);
 
+// A node checks and applies the entries one by one, and ADOPT may bring thousands.
+Duration extra_time_for(const Prepare& change) {
+  return milliseconds(10 * static_cast<std::int64_t>(change.entries.size()));
+}
+
 Reply unchanged(const std::string& reason) { return Reply::error("ERR nothing was changed: " + reason); }
 
 }  // namespace
@@ -53,7 +58,7 @@ void Author::begin() {
     entry.written_at_ms = static_cast<std::uint64_t>(local_.unix_ms(now_));
   }
   Poll poll(change);
-  for (const auto& node : live_members(local_)) poll.add(node, vote_timeout);
+  for (const auto& node : live_members(local_)) poll.add(node, vote_timeout + extra_time_for(change));
   attempt_ = Attempt{std::move(change), document.digest(), std::move(poll)};
 }
 
@@ -97,8 +102,9 @@ void Author::commit() {
   const auto origin = own_origin != 0 ? own_origin : rng_.below(largest_counter) + 1;
   store_.merge(attempt.change.entries, origin);
   Poll poll(Commit{attempt.change.version, origin, store_.head().digest});
+  const auto timeout = apply_timeout + extra_time_for(attempt.change);
   for (const auto& node : live_members(local_))
-    poll.add(node, attempt.poll.silent().contains(node) ? last_chance : apply_timeout);
+    poll.add(node, attempt.poll.silent().contains(node) ? last_chance : timeout);
   attempt.poll = std::move(poll);
   attempt.problems.clear();
   attempt.is_committed = true;

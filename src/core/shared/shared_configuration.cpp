@@ -32,11 +32,26 @@ void SharedConfiguration::on_message(const NodeId& from, const Message& message)
     deliver(from, message, reconciler, voter_, author_, comparison_);
 }
 
-// Many changes in a row cause one write to gossip in each second.
+// Every node has to process each write to gossip, so a few nodes announce a new digest for all. The others only stand in for them.
+bool SharedConfiguration::should_publish(Digest digest) {
+  constexpr std::ptrdiff_t announcers = 3;
+  constexpr Duration stand_in_delay = seconds(3);
+  if (digest == 0) return true;
+  const auto live = live_members(local_);
+  const auto announces = [&](const NodeId& node) {
+    return view_.info(node) != nullptr && view_.info(node)->shared_digest == digest;
+  };
+  const bool is_announced = std::ranges::count_if(live, announces) >= announcers;
+  if (std::exchange(latest_digest_, digest) != digest || is_announced) stand_in_at_ = now_ + stand_in_delay;
+  return now_ >= stand_in_at_ || std::ranges::find(live, local_.self()) - live.begin() < announcers;
+}
+
 void SharedConfiguration::tick() {
   reconciler.tick();
   const auto digest = store.is_enabled() ? store.head().digest : 0;
-  gossip_.invalidate(std::exchange(published_digest_, digest) != digest);
+  if (digest == published_digest_ || !should_publish(digest)) return;
+  published_digest_ = digest;
+  gossip_.invalidate(true);
 }
 
 void SharedConfiguration::describe(NodeInfo& info) const {

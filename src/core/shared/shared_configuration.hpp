@@ -30,11 +30,13 @@ class SharedConfiguration : Component {
 
  private:
   std::string listing() const;
+  bool should_publish(Digest digest);
 
   Voter voter_;
   Author author_;
   Comparison comparison_;
-  Digest published_digest_ = 0;
+  Digest published_digest_ = 0, latest_digest_ = 0;
+  Instant stand_in_at_ = Instant::never();
   NoteOnce join_warning_;
 };
 
