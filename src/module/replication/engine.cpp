@@ -424,6 +424,7 @@ core::EngineReport Engine::report(Instant now) {
     refusal_ = info.is_replica ? refusals_.of_replica(now) : refusals_.of_primary(now, info.replicas);
     refusal_of_replica_ = info.is_replica;
     next_refusal_ = now + refusal_interval;
+    if (loads_from_disk_) load_syncs_from_disk(true);  // Somebody may have changed the setting.
     // The file must stop counting as complete before anybody hears of the error and restarts the server.
     if (refusal_ == "MISCONF") aof_marks.close();
     if (refusal_ != "MISCONF" || info.is_replica) tolerate_disk_errors(refusal_ == "MISCONF");
@@ -436,6 +437,7 @@ core::EngineReport Engine::report(Instant now) {
 // The dump of another cluster has to be examined before it is loaded, which is possible only on disk.
 void Engine::load_syncs_from_disk(bool wanted) {
   constexpr const char* name = "repl-diskless-load";
+  loads_from_disk_ = wanted;
   const std::string value = wanted ? "disabled" : std::exchange(users_diskless_load_, {});
   const std::string before = value.empty() ? value : BriefSetting(api_, ctx_, name).value();
   if (before == value) return;

@@ -124,6 +124,7 @@ class Engine {
   std::string refusal_;
   bool refusal_of_replica_ = false, tolerates_disk_errors_ = false;
   Instant next_refusal_{};
+  bool loads_from_disk_ = false;
   std::string users_diskless_load_;  // It is empty unless the module has changed that setting.
   std::string own_end_;              // of the link to the primary
   std::vector<std::string> names_;   // as a primary, since it is one: of its history, the present one last
