@@ -3,6 +3,7 @@
 import concurrent.futures
 import json
 import shutil
+import signal
 
 import pytest
 
@@ -232,17 +233,64 @@ def test_exceptions_local_changes_and_the_way_back_from_a_lockout():
     for command in ("CONFIG", "SET", "hz", 20), ("ADOPT", "USERS"), ("ACL", "DELUSER", "old"):
         change(first, *command)
     equal([setting(server, "hz") for server in data.all], ["20", "10", "20"], "the settings")
-    equal(third.connect().pipeline([["ACL", "LOAD"], ["ACL", "USERS"]]), ["OK", ["app", "default"]], "the users after ACL LOAD")
-    equal(third.connect().pipeline([["MULTI"], ["ACL", "LOAD"], ["ACL", "USERS"], ["EXEC"]])[-1], ["OK", ["app", "default"]], "in MULTI")
+    client = data.primary().connect()  # On Valkey 8.0.1, ACL LOAD crashes a replica even without the module.
+    equal(client.pipeline([["ACL", "LOAD"], ["ACL", "USERS"]]), ["OK", ["app", "default"]], "the users after ACL LOAD")
+    equal(client.pipeline([["MULTI"], ["ACL", "LOAD"], ["ACL", "USERS"], ["EXEC"]])[-1], ["OK", ["app", "default"]], "in MULTI")
     third.call("CONFIG", "SET", "hz", 30)
     check(f"{third.port}: it was changed here" in shown(first, "DIFF"), shown(first, "DIFF"))
     third.kill()
-    third.config["swim.ignore-cluster-config"] = "yes"
+    third.config["swim.ignore-managed-users"] = "yes"
     equal(third.start().call("ACL", "USERS"), ["default", "old"], "the users of the file")
+    equal(setting(third, "hz"), "20", "the managed setting")
     wait_until(lambda: third.call("SWIM.ALL", "ACL", "SETUSER", "app", ">known"), "the user is repaired")
-    check(logs_in(first, "app", "known") and "swim.ignore-cluster-config" in warnings(first), "the others have the password")
-    third.call("CONFIG", "SET", "swim.ignore-cluster-config", "no")
+    check(logs_in(first, "app", "known") and "swim.ignore-managed-users" in warnings(first), "the others have the password")
+    third.call("CONFIG", "SET", "swim.ignore-managed-users", "no")
     wait_until(lambda: logs_in(third, "app", "known") and not logs_in(third, "old", "secret"), "it applies everything")
+
+
+def test_a_returning_server_has_its_settings_and_honours_revocations():
+    data = DataSet(3, 0, config=SECRET).start()
+    primary, (replica, _) = data.primary(), data.replicas()
+    change(primary, "CONFIG", "SET", "repl-diskless-load", "swapdb")
+    change(primary, "ACL", "SETUSER", "ops", "on", ">old", "~*", "+@all")
+    replica.call("SAVE")
+    replica.kill()
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "SETUSER", "ops", "-@admin"), "the user is demoted")
+    replies = replica.start().connect().pipeline([["AUTH", "ops", "old"], ["SWIM.ALL", "ACL", "SETUSER", "ops", "+@all"]])
+    check(isinstance(replies[1], RespError), f"the user cannot restore its rights: {replies}")
+    wait_until(lambda: setting(replica, "repl-diskless-load") == "swapdb", "the setting that a loading server refuses is applied")
+
+
+def test_changes_that_would_do_harm_at_the_next_restart_need_force():
+    data = DataSet(3, 0, version="8.0", config=SECRET | {"appendonly": "yes"}).start()
+    primary = data.primary()
+    change(primary, "ACL", "SETUSER", "repl", "on", ">secret", "~*", "+@all")
+    change(primary, "CONFIG", "SET", "primaryuser", "repl", "primaryauth", "secret")
+    refused(primary, "SWIM.ALL FORCE UNSET", "UNSET", "USER", "repl")
+    change(primary, "FORCE", "UNSET", "USER", "repl")
+    refused(primary, "append-only file", "ACL", "SETUSER", "default", "reset")
+    change(primary, "ACL", "SETUSER", "default", "off")
+
+
+def test_two_names_of_a_setting_are_one_entry():
+    primary = DataSet(2, 1, config=SECRET).start().primary()
+    change(primary, "CONFIG", "SET", "slowlog-log-slower-than", 5000)
+    change(primary, "CONFIG", "SET", "commandlog-execution-slower-than", 7000)
+    check("5000" not in shown(primary, "LIST") and "No differences" in shown(primary, "DIFF"), shown(primary, "DIFF"))
+
+
+def test_a_server_that_missed_a_revocation_ends_the_logins():
+    data = DataSet(3, 0, config=SECRET).start()
+    primary, (replica, _) = data.primary(), data.replicas()
+    change(primary, "ACL", "SETUSER", "app", "on", ">old", "+@all")
+    client = replica.connect()
+    client.call("AUTH", "app", "old")
+    replica.signal(signal.SIGSTOP)
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "SETUSER", "app", "resetpass", ">new"), "the password is revoked")
+    replica.signal(signal.SIGCONT)
+    wait_until(lambda: logs_in(replica, "app", "new"), "the server has the change")
+    with pytest.raises(OSError):
+        client.call("PING")
 
 
 def test_the_reply_names_a_server_that_cannot_apply_or_save():

@@ -167,7 +167,9 @@ void Author::finish(Reply reply) {
 
 void Author::step() {
   if (attempt_) attempt_->is_committed ? step_commit() : step_prepare();
-  while (!attempt_ && !requests_.empty() && !view_.members().empty() && clock_.due(retry_at_)) {
+  // The server checks a request against its users, so it must have applied those that this node knows.
+  while (!attempt_ && !requests_.empty() && !view_.members().empty() && store_.is_applied() &&
+         clock_.due(retry_at_)) {
     out_.has_client(requests_.front().client) ? begin() : requests_.pop_front();
     if (attempt_) step_prepare();
   }

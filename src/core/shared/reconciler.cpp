@@ -39,7 +39,14 @@ void Reconciler::on_message(const NodeId& from, const Fetch& request) {
 void Reconciler::on_message(const NodeId& from, const Missing& response) {
   const auto source = sources_.find(from);
   if (source == sources_.end() || !asked_.contains(from)) return;
+  const auto before = store_.revision();
   store_.merge(response.entries, response.origin);
+  // The author may have replied already. While catching up, the server ends the logins that such a change revokes.
+  const auto is_user = [](const auto& entry) { return entry.first.kind == Kind::user; };
+  if (store_.revision() != before && std::ranges::any_of(response.entries, is_user) && !s_.is_catching_up) {
+    s_.is_catching_up = true;
+    s_.began = now_;
+  }
   store_.note_included(response.digest);
   store_.note_included(asked_.extract(from).mapped());
   next_fetch_ = now_;

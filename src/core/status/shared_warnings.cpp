@@ -41,8 +41,8 @@ std::vector<std::string> shared_warnings(const Cluster& cluster) {
     warnings.push_back("changes from SWIM.ALL could not be applied or saved on " + some_of(failing) +
                        "; SWIM.ALL DIFF and the log there say why");
   if (!ignoring.empty())
-    warnings.push_back("changes from SWIM.ALL are not applied on " + some_of(ignoring) +
-                       ", because swim.ignore-cluster-config is set");
+    warnings.push_back("the users from SWIM.ALL are not applied on " + some_of(ignoring) +
+                       ", because swim.ignore-managed-users is set");
   return warnings;
 }
 

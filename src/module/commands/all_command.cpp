@@ -33,7 +33,8 @@ constexpr Form forms[] = {
 core::Reply help() {
   OwnedWords lines{"SWIM.ALL manages settings, users and functions on all servers. Its forms are:"};
   for (const Form& form : forms) lines.push_back(std::string("  ") + form.help);
-  lines.emplace_back("FORCE before a change skips the checks of maxmemory and of the replicas' login.");
+  lines.emplace_back(
+      "FORCE before a change skips the checks of maxmemory, of the replicas' login and of the default user.");
   core::Reply::Array array;
   for (auto& line : lines) array.push_back({core::Reply::Simple{std::move(line)}});
   return {std::move(array)};
@@ -54,6 +55,14 @@ bool has_valid_arguments(const Form& form, std::span<const std::string> rest) {
   if (action == "set" && rest.size() % 2 != 0) return false;
   if (action == "load" && rest.size() == 2 && !equal_ignoring_case(rest.front(), "replace")) return false;
   return rest.size() >= form.least && rest.size() <= form.most;
+}
+
+std::string user_of(const CommandContext& context, Ctx* ctx) {
+  String* name = context.api.GetClientUserNameById(ctx, context.run_as.client_of(ctx));
+  if (name == nullptr) return "default";
+  std::string user(context.api.text(name));
+  context.api.FreeString(ctx, name);
+  return user;
 }
 
 std::string denial_of(const CommandContext& context, Ctx* ctx, const Form& form) {
@@ -97,6 +106,7 @@ void answer_all(const CommandContext& context, Ctx* ctx, const std::vector<Strin
     return refuse(std::string("ERR syntax error; the form is SWIM.ALL ") + form->help);
   if (const auto denial = denial_of(context, ctx, *form); !denial.empty()) return refuse(denial);
   command.front() = form->first;
+  if (form->second != nullptr) words.push_back(user_of(context, ctx) + " " + form->needs);
   const auto ask = [&](core::CommandTicket ticket, const core::Caller& caller) {
     context.ask_all(ticket, words, caller);
   };
@@ -111,9 +121,7 @@ void answer_acl_load(const CommandContext& context, Ctx* ctx, const std::vector<
   constexpr int first_that_survives =
       0x00080100;  // Valkey 8.0.1 frees the running client if the file lacks the user who loads it.
   const Api& api = context.api;
-  String* name = api.GetClientUserNameById(ctx, context.run_as.client_of(ctx));
-  const std::string user(name != nullptr ? api.text(name) : "default");
-  if (name != nullptr) api.FreeString(ctx, name);
+  const auto user = user_of(context, ctx);
   if (api.GetServerVersion() < first_that_survives && user != "default" && context.shared.manages_user(user))
     return void(
         api.ReplyWithError(ctx, "ERR on Valkey 8.0, a user who is managed by SWIM.ALL cannot run ACL LOAD"));

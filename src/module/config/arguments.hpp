@@ -19,7 +19,7 @@ struct OwnSettings {
 
   std::string seeds, follow, bind, secret_file, cluster_name, migratable_modules;
   std::string sidecar, local_settings;
-  bool ignore_cluster_config = false;
+  bool ignore_managed_users = false;
   Secrets secrets;  // of swim.secret, or of the secret file
   std::int64_t lease_ttl_ms = 0, tolerated_losses = 0, core_stall_limit_ms = 0;
   std::int64_t migration_bytes_per_second = 0, shards = 0, replicas = 0;
@@ -109,9 +109,8 @@ inline constexpr Setting own_settings[] = {
     {"local-settings", TextSetting{&OwnSettings::local_settings}, Changed::by_config_set,
      "settings for which this server [keeps its own value](configuration.md#exceptions), separated by "
      "commas"},
-    {"ignore-cluster-config", YesNoSetting{&OwnSettings::ignore_cluster_config, false},
-     Changed::by_config_set,
-     "this server applies nothing from `SWIM.ALL`, which is [the way back from a "
+    {"ignore-managed-users", YesNoSetting{&OwnSettings::ignore_managed_users, false}, Changed::by_config_set,
+     "this server ignores the users from `SWIM.ALL`, which is [the way back from a "
      "lockout](configuration.md#after-a-lockout)"},
     {"lease-ttl-ms", NumberSetting{&OwnSettings::lease_ttl_ms, 1'000, 100, 60'000}, Changed::by_restart,
      "a primary without contact serves for so long; the loss of a machine costs a little more"},

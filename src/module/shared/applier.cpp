@@ -17,6 +17,11 @@ constexpr const char* from_source =
     "this standby has another version from its source, which a takeover would replace";
 constexpr const char* cannot_write = "this primary cannot write at present";
 
+// Such a failure ends by itself.
+bool is_temporary(const std::string& error) {
+  return error == not_received || error == cannot_write || error.starts_with("LOADING");
+}
+
 std::optional<std::string> value_in(const Values& values, const std::string& name) {
   const auto found = values.find(name);
   return found == values.end() ? std::nullopt : std::optional(found->second);
@@ -39,10 +44,11 @@ bool revokes_login(const std::string& before, const std::string& after) {
 }  // namespace
 
 // A user who is no longer managed gets its last rules if this server has applied older ones, so that no revocation is skipped. A
-// setting that has failed is not tried again, because the attempt may stall the server.
+// setting that was rejected is not tried again, because the attempt may stall the server.
 Applier::Due Applier::due_entries(const Document& document, Kind kind) {
   const auto is_exempt = [&](const Name& name) {
-    return own_.ignore_cluster_config || (kind == Kind::setting && is_listed(name.text, own_.local_settings));
+    return kind == Kind::user ? own_.ignore_managed_users
+                              : kind == Kind::setting && is_listed(name.text, own_.local_settings);
   };
   const auto is_dropped = [&](const auto& one) {
     return one.first.kind == kind && (!document.entries().contains(one.first) || is_exempt(one.first));
@@ -59,9 +65,10 @@ Applier::Due Applier::due_entries(const Document& document, Kind kind) {
     const bool is_last_rules = kind == Kind::user && is_news && known != applied_.end() &&
                                known->second.is_managed &&
                                known->second.wanted != hash64(entry.value.value_or(""));
-    const bool is_due = entry.is_managed ? is_news || known->second.is_due ||
-                                               (kind != Kind::setting && failures_.contains(name))
-                                         : is_last_rules;
+    const auto failure = failures_.find(name);
+    const bool is_retry =
+        failure != failures_.end() && (kind != Kind::setting || is_temporary(failure->second));
+    const bool is_due = entry.is_managed ? is_news || known->second.is_due || is_retry : is_last_rules;
     if (is_due) due.push_back(&one);
     if (is_due || is_news)
       applied_[name] = {entry.version, hash64(entry.value.value_or("")), {}, false, entry.is_managed};
@@ -76,7 +83,7 @@ void Applier::repeat(Kind kind) {
 
 void Applier::note_outcome(const Name& name, const std::string& error) {
   if (error.empty()) return void(failures_.erase(name));
-  if (std::exchange(failures_[name], error) != error && error != not_received && error != cannot_write)
+  if (std::exchange(failures_[name], error) != error && !is_temporary(error))
     log_.warning("SWIM.ALL: " + name_text(name) + " could not be applied: " + error);
 }
 

@@ -75,6 +75,26 @@ bool breaks_replication(const OwnValues& values, const Settings& settings, const
          fails(after, TrialUser::name);
 }
 
+// Before 9.1, a server checks the transactions in its append-only file against the rights of the default user, and skips the rest.
+bool breaks_loading(const OwnValues& values, const Entries& entries) {
+  constexpr int first_unaffected = 0x00090100;
+  const auto found = entries.find({Kind::user, "default"});
+  if (found == entries.end() || values.api.GetServerVersion() >= first_unaffected ||
+      values.setting("appendonly") != "yes")
+    return false;
+  const TrialUser trial(values);
+  trial.set(found->second.value.value_or(""), {"on"});
+  return !may_run(values.api, TrialUser::name, {values.api.names.of("set"), "any key", "value"})
+              .value_or(true);
+}
+
+// What is no longer managed comes from each server's own files again after its next restart.
+bool is_part_of_login(const OwnValues& values, const core::shared::Name& name) {
+  const ReplicationLogin login{values.setting("primaryuser"), values.setting("primaryauth")};
+  if (name.kind == Kind::user) return name.text == login.user() && !values.setting("primaryauth").empty();
+  return name.kind == Kind::setting && name.text.starts_with("primary");
+}
+
 std::string objection_to_memory(const OwnValues& values, const Entries& entries) {
   const auto found = entries.find({Kind::setting, "maxmemory"});
   const auto limit = found == entries.end() ? 0 : bytes_of(found->second.value.value_or(""));
@@ -126,14 +146,14 @@ std::string objection_to_libraries(const OwnValues& values, const Document& docu
 
 std::string objection_to(const OwnValues& values, const Settings& settings, const Document& document,
                          const Entries& all_entries, bool is_forced) {
-  if (settings.own.ignore_cluster_config) return "";
   Entries entries;
   OwnedWords pairs;
   for (const auto& [name, entry] : all_entries) {
     if (name.kind == Kind::setting && is_listed(name.text, settings.own.local_settings)) continue;
-    if (!entry.is_managed && name.kind == Kind::setting && name.text.starts_with("primary") && !is_forced)
-      return "after a restart, replicas would log in with the " + name.text +
-             " of their configuration files. If those are up to date, use SWIM.ALL FORCE UNSET";
+    if (name.kind == Kind::user && settings.own.ignore_managed_users) continue;
+    if (!entry.is_managed && !is_forced && is_part_of_login(values, name))
+      return "after a restart, the replicas' login would depend on " + name_text(name) +
+             " in the configuration files. If those are up to date, use SWIM.ALL FORCE UNSET";
     if (!entry.is_managed) continue;
     entries.emplace(name, entry);
     if (name.kind == Kind::setting) pairs.insert(pairs.end(), {name.text, entry.value.value_or("")});
@@ -143,10 +163,14 @@ std::string objection_to(const OwnValues& values, const Settings& settings, cons
   if (reason.empty()) reason = objection_to_libraries(values, document, entries);
   if (reason.empty()) reason = objection_to_users(values, entries);
   if (!reason.empty() || is_forced) return reason;
-  if (breaks_replication(values, settings, entries))
+  if (!settings.own.ignore_managed_users && breaks_replication(values, settings, entries))
     return "replicas could no longer log in with their primaryuser and primaryauth. Add the new password "
            "first, then set "
            "primaryauth, and then remove the old password; or set requirepass and primaryauth in one command";
+  if (breaks_loading(values, entries))
+    return "if the user default may not write, this release of Valkey loses the transactions in its "
+           "append-only file at the next "
+           "start. Switch the user off, and let it keep its rights";
   return objection_to_memory(values, entries);
 }
 

@@ -6,8 +6,9 @@
 
 namespace vswim::module {
 
-// The form of the command has been checked (commands/all_command.hpp).
-core::shared::Resolution resolve_command(const OwnValues& values, const OwnedWords& command,
+// A request is a command of a valid form (commands/all_command.hpp), followed by one more element: the name of the client's user,
+// and the command that this user needs the right to. The user may have lost that right while the request was waiting.
+core::shared::Resolution resolve_command(const OwnValues& values, const OwnedWords& request,
                                          const core::shared::Document& document);
 
 }  // namespace vswim::module

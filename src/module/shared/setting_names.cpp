@@ -13,7 +13,9 @@ std::string canonical_setting(std::string name) {
       {"master", "primary"},
       {"slave", "replica"},
       {"ziplist", "listpack"},
-      {"lua-time-limit", "busy-reply-threshold"}};
+      {"lua-time-limit", "busy-reply-threshold"},
+      {"commandlog-execution-slower-than", "slowlog-log-slower-than"},
+      {"commandlog-slow-execution-max-len", "slowlog-max-len"}};
   name = lower_case(std::move(name));
   if (name.find('.') != std::string::npos) return name;  // It belongs to a module.
   for (const auto& [older, newer] : spellings) {
@@ -55,7 +57,7 @@ bool is_own_to_each_server(std::string_view name) {
                                            "swim.arbiter",
                                            "swim.sentinel-port",
                                            "swim.local-settings",
-                                           "swim.ignore-cluster-config"};
+                                           "swim.ignore-managed-users"};
   return std::ranges::any_of(patterns, [&](std::string_view pattern) { return glob_matches(pattern, name); });
 }
 

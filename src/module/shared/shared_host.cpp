@@ -58,7 +58,7 @@ std::uint64_t SharedHost::fingerprint(Kind kind) {
 
 void SharedHost::note_change(Kind kind) {
   fingerprints_[static_cast<std::size_t>(kind)] = {};
-  const std::pair exceptions(settings_.own.ignore_cluster_config, settings_.own.local_settings);
+  const std::pair exceptions(settings_.own.ignore_managed_users, settings_.own.local_settings);
   is_stale_ |= std::exchange(exceptions_, exceptions) != exceptions;
   // Libraries are part of the data, so a plain command or a restore must not leave a shard with other code than its next primary.
   constexpr Duration check_delay = milliseconds(100);
