@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Measures how long SWIM.ALL takes on many real servers, and what managed users cost while nothing changes. Prints JSON.
 
-A change is timed until its OK, which means that every server has applied it. Beside it, the same change is sent to one server after
+A change is timed until its OK, when every server has applied it. Beside it, the same change is sent to one server after
 the other, as an operator would do without SWIM.ALL. Idle traffic is that of the cluster bus, counted as in bench/native.py, first
 without managed users and then with them. It needs root and nft.
 """

@@ -81,7 +81,8 @@ def test_changes_reach_all_servers_and_can_be_listed_and_unset():
     for server in data.all:
         equal(setting(server, "busy-reply-threshold"), "7000", f"the setting at {server}")
         check(logs_in(server, "app", "pass word"), f"the user at {server}")
-        equal([server.ask("ACL", "DRYRUN", "app", *words) for words in (["GET", "app:1"], ["SET", "other:1", 1])], ["OK"] * 2, "rules")
+        equal([server.ask("ACL", "DRYRUN", "app", *words) for words in (["GET", "app:1"], ["SET", "other:1", 1])],
+              ["OK"] * 2, "rules")
         equal((server.folder / FILE).stat().st_mode & 0o777, 0o600, "the mode of the file")
     equal([len(server.call("FUNCTION", "LIST")) for server in data.all], [1, 1, 0], "the libraries")
     listed = shown(arbiter, "LIST")
@@ -149,7 +150,8 @@ def test_concurrent_changes_of_one_user_all_take_effect():
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(add_passwords, cluster))
-    equal([next(line for line in server.call("ACL", "LIST") if "app" in line).count("#") for server in cluster], [32] * 4, "passwords")
+    equal([next(line for line in server.call("ACL", "LIST") if "app" in line).count("#") for server in cluster],
+          [32] * 4, "passwords")
 
 
 @pytest.mark.also_on("8.0")
@@ -163,8 +165,10 @@ def test_harmful_changes_are_refused_before_anything_changes():
         ("immutable", "CONFIG", "SET", "databases", 3), ("Unknown option", "CONFIG", "SET", "nosuch", 1),
         ("'maxmemory-policy'", "CONFIG", "SET", "hz", 20, "maxmemory-policy", "x"), ("syntax", "CONFIG", "SET", "hz", 20, "port"),
         ("would evict", "CONFIG", "SET", "maxmemory", "10kb"), ("could no longer log in", "CONFIG", "SET", "requirepass", "x"),
-        ("could no longer log in", "CONFIG", "SET", "masterauth", "x"), ("modifier '+nosuch'", "ACL", "SETUSER", "app", "+nosuch"),
-        ("no user would be left", "FORCE", "ACL", "SETUSER", "default", "-@admin"), ("cannot be removed", "ACL", "DELUSER", "default"),
+        ("could no longer log in", "CONFIG", "SET", "masterauth", "x"),
+        ("modifier '+nosuch'", "ACL", "SETUSER", "app", "+nosuch"),
+        ("no user would be left", "FORCE", "ACL", "SETUSER", "default", "-@admin"),
+        ("cannot be removed", "ACL", "DELUSER", "default"),
         ("Error compiling", "FUNCTION", "LOAD", "#!lua name=x\n("), ("already exists", "FUNCTION", "LOAD", library(reply="new")),
         ("at most 4 MiB", "FUNCTION", "LOAD", library("big", padding=5 << 20)), ("is not managed", "UNSET", "USER", "default"),
         ("admit nobody", "CONFIG", "SET", "maxclients", 1),
@@ -172,7 +176,8 @@ def test_harmful_changes_are_refused_before_anything_changes():
     ]:  # fmt: skip
         refused(first, reason, *command)
     check("hunter2" not in refused(first, "does not exist", "ACL", "SETUSER", "app", "<hunter2"), "the reply has no password")
-    equal(first.connect().pipeline([["MULTI"], ["SWIM.ALL", "LIST"], ["EXEC"]])[-1][0].args[0][:16], "ERR SWIM.ALL has", "in MULTI")
+    equal(first.connect().pipeline([["MULTI"], ["SWIM.ALL", "LIST"], ["EXEC"]])[-1][0].args[0][:16],
+          "ERR SWIM.ALL has", "in MULTI")
     first.call("ACL", "SETUSER", "weak", "on", "nopass", "+@all", "-config")
     weak = first.connect()
     weak.call("AUTH", "weak", "any")
@@ -180,7 +185,8 @@ def test_harmful_changes_are_refused_before_anything_changes():
     first.call("ACL", "SETUSER", "weak", "+config", "-swim.all")
     check("NOPERM" in str(weak.ask("SWIM.ALL", "CONFIG", "SET", "hz", 20)), "the outer command needs its right")
     first.call("ACL", "DELUSER", "weak")
-    equal((shown(first, "LIST"), shown(first, "DIFF")), ("Nothing is managed.", "No differences between 2 servers."), "the result")
+    equal((shown(first, "LIST"), shown(first, "DIFF")), ("Nothing is managed.", "No differences between 2 servers."),
+          "the result")
     equal((setting(first, "hz"), data.primary().call("FCALL", "lib_f", 0)), ("10", "hello"), "the old values")
 
 
@@ -204,7 +210,8 @@ def test_a_password_is_rotated_under_writers_without_a_failed_call_or_a_full_syn
     syncs = [server.fields("INFO", "stats")["sync_full"] for server in cluster]
     change(cluster[0], "ACL", "SETUSER", "replicator", "on", ">old-password", "+psync", "+replconf", "+ping")
     for command in [
-        ("CONFIG", "SET", "primaryuser", "replicator", "primaryauth", "old-password"), ("ACL", "SETUSER", "replicator", ">new-password"),
+        ("CONFIG", "SET", "primaryuser", "replicator", "primaryauth", "old-password"),
+        ("ACL", "SETUSER", "replicator", ">new-password"),
         ("CONFIG", "SET", "primaryauth", "new-password"), ("ACL", "SETUSER", "replicator", "<old-password"),
     ]:  # fmt: skip
         change(cluster[1], *command)
@@ -243,7 +250,8 @@ def test_exceptions_local_changes_and_the_way_back_from_a_lockout():
     equal(third.start().call("ACL", "USERS"), ["default", "old"], "the users of the file")
     equal(setting(third, "hz"), "20", "the managed setting")
     wait_until(lambda: third.call("SWIM.ALL", "ACL", "SETUSER", "app", ">known"), "the user is repaired")
-    check(logs_in(first, "app", "known") and "swim.ignore-managed-users" in warnings(first), "the others have the password")
+    check(logs_in(first, "app", "known"), "the others have the password")
+    wait_until(lambda: "swim.ignore-managed-users" in warnings(first), "status names the exception")
     third.call("CONFIG", "SET", "swim.ignore-managed-users", "no")
     wait_until(lambda: logs_in(third, "app", "known") and not logs_in(third, "old", "secret"), "it applies everything")
 

@@ -129,8 +129,8 @@ void registers() {
            core::OffsetQuestion{shard}, core::OffsetAnswer{shard, 5, true, true},
            core::RestartNotice{shard, 5, 6}, core::RestartAnswer{shard, true, 5, 6, true},
            core::ClaimAnswer{shard, {{{0, 100}, 7}}}, core::HandOverRequest{shard, 1},
-           core::HandOverOffer{shard, 1, 2, 3, "0123456789abcdef"}, core::TakeQuestion{shard, 1, 2, true},
-           core::TakeAnswer{shard, 1, {}, 3}}) {
+           core::HandOverOffer{shard, 1, 2, 3, "0123456789abcdef"},
+           core::TakeQuestion{shard, 1, 2, core::KeysLeft::stay}, core::TakeAnswer{shard, 1, {}, 3}}) {
     put("metadata", core::encode(message));
   }
   const core::shared::Entries entries{{{core::shared::Kind::user, "app"}, {"on +@all"}},
