@@ -237,7 +237,7 @@ class Run:
 
         for server in self.operator.running():
             if not happens(lambda: is_complete(server), RECOVERY_LIMIT_S):
-                told = [attempt(server, command) for command in ("FIND.SEARCH", "FIND.CLUSTER")]
+                told = [attempt(server, *command.split()) for command in ("FIND.SEARCH", "KEYS *", "FIND.CLUSTER")]
                 return self.findings.append(Finding("incomplete_search", f"{server} has {told}", []))
 
     def expect_no_abandoned_waits(self):

@@ -73,8 +73,7 @@ def test_a_release_keeps_its_secret_and_its_volumes(pods):
     pods.kubectl("create secret generic other --from-literal cluster-secret=" + "7" * 64)
     check("same cluster-secret" in refusal(f"upgrade valkey {CHART} --reuse-values --set existingSecret=other"), "another secret")
     pods.call("valkey-3", "CONFIG SET swim.drain yes")
-    wait_until(lambda: "role:master" in pods.call("valkey-3", "INFO replication") and pods.primary() != "valkey-3",
-               "it has left", 90, 1)
+    wait_until(lambda: "without its data" in pods.call("valkey-3", "SWIM.STATUS"), "it has left", 90, 1)
     pods.upgrade({"replicas": 3})
     pods.wait_whole(1, 3)
     pods.helm("uninstall valkey --wait")

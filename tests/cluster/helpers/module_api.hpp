@@ -82,6 +82,7 @@ using Receiver = void (*)(Ctx*, const char*, std::uint8_t, const unsigned char*,
   X(void, FreeClusterNodesList, (char**))                                                                    \
   X(int, GetClusterNodeInfo, (Ctx*, const char*, char*, char*, int*, int*))                                  \
   X(int, GetClusterNodeInfoForClient, (Ctx*, std::uint64_t, const char*, char*, char*, int*, int*))          \
+  X(int, GetSelectedDb, (Ctx*))                                                                              \
   X(unsigned, ClusterKeySlot, (String*))                                                                     \
   X(void, RegisterClusterMessageReceiver, (Ctx*, std::uint8_t, Receiver))                                    \
   X(int, SendClusterMessage, (Ctx*, const char*, std::uint8_t, const char*, std::uint32_t))                  \

@@ -46,6 +46,7 @@ std::string own_id() {
 
 int on_key(Ctx* ctx, int, const char*, String* changed) {
   constexpr int read_without_effects = 1 | 31 << 16;
+  if (ValkeyModule_GetSelectedDb(ctx) != 0) return 0;  // It indexes only the first database.
   const std::string text = text_of(changed);
   String* name = ValkeyModule_CreateString(nullptr, text.data(),
                                            text.size());  // During a load, the server's is on its stack.
