@@ -38,7 +38,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool tls_replication = false;
   bool clear_bus = false;  // although tls-cluster is set, which only a cluster secret can make up for
   bool has_secret = false;
-  bool ignores_shared_configuration = false;  // The host applies nothing of it.
+  bool ignores_shared_configuration = false;  // The host does not apply its users.
   bool require_full_coverage = true;
   bool allow_reads_when_down = false;
   bool replica_no_failover = false;
