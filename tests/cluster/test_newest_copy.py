@@ -489,5 +489,26 @@ def test_a_slow_command_does_not_make_the_majority_give_way():
         equal(data.primary().call("GET", "key"), "new", "the majority's write")
 
 
+@pytest.mark.parametrize("other_is_down", [False, True], ids=["other_runs", "other_is_down"])
+def test_a_replica_that_returns_after_a_forced_empty_start_takes_over(other_is_down):
+    data = DataSet(3, 2, config=DUMPS | {"swim.min-sync-replicas": 1}).start()
+    primary, (other, holder) = data.primary(), data.replicas()
+    write(data, "SET", "key", "confirmed")
+    equal(primary.call("WAIT", 2, 0), 2, "the replicas that have the write")
+    holder.call("SAVE")
+    for server in holder, other, primary:
+        server.kill()
+    for server in primary, other:
+        (server.folder / "dump.rdb").unlink(missing_ok=True)
+        server.start()
+    wait_until(lambda: primary.call("SWIM.CLUSTER", "FAILOVER", "FORCE"), "the primary waits for the holder", 60)
+    wait_until(lambda: other.replication().get("master_link_status") == "up", "the empty replica is in sync")
+    wait_until(lambda: primary.call("FLUSHALL"), "a write that leaves no key is confirmed")
+    if other_is_down:
+        other.kill()
+    holder.start()
+    wait_until(lambda: holder.role() == "master" and holder.call("GET", "key") == "confirmed", "the data is served again", 60)
+
+
 if __name__ == "__main__":
     main()

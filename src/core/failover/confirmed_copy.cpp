@@ -51,14 +51,23 @@ bool ConfirmedCopy::is_complete() const {
          (was_saved && engine_.loaded.known() && copy_.belongs_to_shard() && is_listed(local_));
 }
 
+// A shard that went on empty has given up its earlier writes, and its primary confirms no key before the log says that this is
+// over. Only the deletions in that primary's file still count. An older release neither waits for the log nor updates it.
+bool ConfirmedCopy::list_protects_nothing() const {
+  const auto& file = log_.went_on_empty();
+  return file && log_.primaryship() && (!file->known() || supersedes(copy_.version(), *file)) &&
+         VSWIM_RULE(in_sync_given_up) && local_.says(log_.primaryship()->node, &NodeInfo::compares_versions);
+}
+
 std::set<NodeId> ConfirmedCopy::holders() const {
+  if (list_protects_nothing()) return {};
   auto listed = others_listed(local_);
   std::erase_if(listed, [&](const NodeId& node) { return !may_have_data(node); });
   return listed;
 }
 
 bool ConfirmedCopy::awaits_holder() const {
-  if (!VSWIM_RULE(in_sync) || !log_.in_sync() || is_complete()) return false;
+  if (!VSWIM_RULE(in_sync) || !log_.in_sync() || is_complete() || list_protects_nothing()) return false;
   const auto may_return = [&](const NodeId& node) { return local_.is_gone(node) && may_have_data(node); };
   return std::ranges::any_of(holders(), may_return) ||
          (log_.primaryship() && may_return(log_.primaryship()->node));

@@ -23,6 +23,7 @@ class ConfirmedCopy : Component {
 
  private:
   bool may_have_data(const NodeId& node) const;
+  bool list_protects_nothing() const;
 
   struct CatchUp {
     Instant linked_at;

@@ -9,7 +9,7 @@ namespace vswim::core {
 
 namespace {
 
-constexpr Duration retry_interval = milliseconds(100);
+constexpr Duration retry_interval = milliseconds(100), report_interval = milliseconds(2);
 
 // A replica that may never be the primary keeps nothing for a failover.
 bool can_keep(const LocalNode& local, const NodeId& node) {
@@ -101,6 +101,12 @@ void Confirmer::confirm() {
   for (const auto& node : counted(local_)) reached = std::min(reached, links_.offset_of(node));
   if (VSWIM_UNIT_RULE(in_sync_joining)) {
     for (const auto& node : t.joining) reached = std::min(reached, links_.offset_of(node));
+  }
+  // A replica that returns with data replaces an empty primary without asking the list, until the log knows of the first key.
+  if (log_.went_on_empty() && VSWIM_RULE(in_sync_first_key)) {
+    if (engine_.keys > 0) return;
+    if (engine_.offset < reached && clock_.every(report_interval, t.next_report)) out_.want_report();
+    reached = std::min(reached, engine_.offset);
   }
   t.confirmed = std::max(t.confirmed, reached);
 }

@@ -43,7 +43,7 @@ class Confirmer : Component {
     Instant joining_until = Instant::long_ago();
     std::uint64_t recent = 0, sampled = 0;      // earlier values of `offset`
     std::optional<std::uint64_t> first_offset;  // A replica needs at least this to be listed.
-    Instant began{}, sampled_at{}, wanted_at{}, next_feed{};
+    Instant began{}, sampled_at{}, wanted_at{}, next_feed{}, next_report{};
   };
   Proposer& proposer_;
   ReplicaLinks& links_;
