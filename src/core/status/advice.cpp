@@ -68,7 +68,8 @@ std::string why_down(const Cluster& cluster, const Finding& finding) {
     case Cause::no_primary: return gone;
     case Cause::failing_over: return gone + ", a replica is about to take over";
     case Cause::not_serving: return shard.primary()->address + " is alive and does not serve";
-    default: return gone.empty() ? "no primary is known" : gone + ", and nobody of the shard answers";
+    default:
+      return finding.nodes.empty() ? "no primary is known" : gone + ", and nobody of the shard answers";
   }
 }
 
