@@ -12,7 +12,11 @@ enum class Lasts : std::uint8_t {
   power_loss,
 };
 
-bool replace_file(const std::string& path, std::string_view text, Lasts lasts);
+enum class Readers : std::uint8_t { by_umask, owner };
+
+// After a failure, errno has the reason.
+bool replace_file(const std::string& path, std::string_view text, Lasts lasts,
+                  Readers readers = Readers::by_umask);
 // True: no power loss brings it back.
 bool remove_file(const std::string& path);
 

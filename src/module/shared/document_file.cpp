@@ -1,8 +1,5 @@
 #include "module/shared/document_file.hpp"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <cerrno>
 #include <fstream>
 #include <mutex>
@@ -10,38 +7,10 @@
 #include <system_error>
 
 #include "core/messages/shared_messages.hpp"
-#include "runtime/state_file.hpp"
+#include "runtime/replace_file.hpp"
 #include "runtime/thread_signals.hpp"
 
 namespace vswim::module {
-
-namespace {
-
-bool write_all(int file, std::string_view bytes) {
-  while (!bytes.empty()) {
-    const auto written = ::write(file, bytes.data(), bytes.size());
-    if (written < 0) return false;
-    bytes.remove_prefix(static_cast<std::size_t>(written));
-  }
-  return true;
-}
-
-// Returns the reason for a failure.
-std::string replace_privately(const std::filesystem::path& path, std::string_view bytes) {
-  const std::string fresh = path.string() + ".swim-tmp";
-  ::unlink(fresh.c_str());
-  const runtime::FileDescriptor folder(
-      ::open((path.parent_path() / ".").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  const runtime::FileDescriptor file(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-  if (file.valid() && write_all(file.get(), bytes) && ::fsync(file.get()) == 0 &&
-      ::rename(fresh.c_str(), path.c_str()) == 0 && ::fsync(folder.get()) == 0)
-    return "";
-  auto reason = std::generic_category().message(errno);
-  ::unlink(fresh.c_str());
-  return reason;
-}
-
-}  // namespace
 
 // The thread keeps this alive, so that nobody has to wait for a slow disk when the process ends.
 struct DocumentFile::Shared {
@@ -76,7 +45,9 @@ void DocumentFile::write(const core::shared::Document& document, std::uint64_t r
   shared_->is_busy = true;
   runtime::start_quiet_thread("swim-shared", [shared = shared_, path = path_, bytes = encode_file(document),
                                               revision] {
-    auto error = replace_privately(path, bytes);
+    const bool is_saved =
+        runtime::replace_file(path, bytes, runtime::Lasts::power_loss, runtime::Readers::owner);
+    auto error = is_saved ? "" : std::generic_category().message(errno);
     {
       const std::lock_guard finished(shared->mutex);
       shared->outcome = {revision, std::move(error)};
