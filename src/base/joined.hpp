@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <ranges>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,14 @@ std::string joined(const Items& items, std::string_view separator, const Text& t
   std::string all;
   for (const auto& item : items) all.append(all.empty() ? "" : separator).append(std::invoke(text, item));
   return all;
+}
+
+// The same for a list that may be long: it has the first `most` items, and counts the others.
+template <class Items, class Text = std::identity>
+std::string joined_briefly(const Items& items, std::size_t most, std::string_view separator,
+                           const Text& text = {}) {
+  const auto first = joined(items | std::views::take(most), separator, text);
+  return items.size() <= most ? first : first + " and " + std::to_string(items.size() - most) + " more";
 }
 
 }  // namespace vswim

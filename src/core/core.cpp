@@ -107,9 +107,9 @@ void Core::share_configuration(shared::Server server, shared::Document saved) {
 }
 
 void Core::shared_command(Instant now, CommandTicket ticket, const std::vector<std::string>& arguments,
-                          const Caller& caller) {
+                          const Caller& caller, shared::MayChange may_change) {
   state_->parts.out.add_client(ticket);
-  state_->run(now, [&] { state_->parts.shared.command({ticket, arguments, caller}); });
+  state_->run(now, [&] { state_->parts.shared.command({ticket, arguments, caller}, std::move(may_change)); });
 }
 
 void Core::on_shared_progress(Instant now, const shared::Progress& progress) {

@@ -38,7 +38,7 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   bool tls_replication = false;
   bool clear_bus = false;  // although tls-cluster is set, which only a cluster secret can make up for
   bool has_secret = false;
-  bool ignores_shared_configuration = false;  // The host does not apply its users.
+  bool ignores_managed_users = false;  // The host does not apply the users from SWIM.ALL.
   bool require_full_coverage = true;
   bool allow_reads_when_down = false;
   bool replica_no_failover = false;
@@ -183,7 +183,7 @@ class Core {
   // SWIM.ALL. The host saves and applies shared_document() whenever shared_revision() has risen, and reports its progress.
   void share_configuration(shared::Server server, shared::Document saved);
   void shared_command(Instant now, CommandTicket ticket, const std::vector<std::string>& arguments,
-                      const Caller& caller);
+                      const Caller& caller, shared::MayChange may_change);
   const shared::Document& shared_document() const;
   std::uint64_t shared_revision() const;
   void on_shared_progress(Instant now, const shared::Progress& progress);

@@ -51,9 +51,9 @@ CommandContext Host::make_command_context() {
           .abort_shutdown = std::bind_front(&Host::abort_shutdown, this),
           .ask_all =
               [this](core::CommandTicket ticket, const std::vector<std::string>& words,
-                     const core::Caller& caller) {
+                     const core::Caller& caller, core::shared::MayChange may_change) {
                 const Instant now = runtime::instant_now();
-                core_.shared_command(now, ticket, words, caller);
+                core_.shared_command(now, ticket, words, caller, std::move(may_change));
                 pump();
                 arm(now);
               }};

@@ -23,7 +23,8 @@ void Node::shared_command(std::vector<std::string> arguments, Replied replied) {
   if (!alive()) return;
   main_lane_.post({}, [this, words = std::move(arguments), then = std::move(replied)] {
     commands_[++next_command_] = then;
-    on_main_thread([&](Instant now) { core_->shared_command(now, next_command_, words, {}); });
+    on_main_thread(
+        [&](Instant now) { core_->shared_command(now, next_command_, words, {}, [] { return true; }); });
   });
 }
 

@@ -84,7 +84,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"orphan", &Facts::is_orphan, flag()},
                             Field{"shared-unconfirmed", &Facts::shared_is_unconfirmed, flag()},
                             Field{"shared-failed", &Facts::shared_has_failed, flag()},
-                            Field{"shared-ignored", &Facts::shared_is_ignored, flag()},
+                            Field{"shared-ignored", &Facts::ignores_managed_users, flag()},
                             Field{"users", &Facts::user_fingerprint, number()},
                             Field{"libraries", &Facts::library_fingerprint, number()},
                             Field{"settings", &Facts::setting_fingerprint, number()},

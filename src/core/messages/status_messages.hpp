@@ -71,7 +71,8 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   bool is_orphan = false;           // Its log names a primary that has left the shard.
   std::uint64_t user_fingerprint = 0, library_fingerprint = 0,
                 setting_fingerprint = 0;  // shared::Fingerprints
-  bool shared_is_unconfirmed = false, shared_has_failed = false, shared_is_ignored = false;  // about SWIM.ALL
+  bool shared_is_unconfirmed = false, shared_has_failed = false,
+       ignores_managed_users = false;  // about SWIM.ALL
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 

@@ -24,6 +24,9 @@ struct Fingerprints {
   std::uint64_t users = 0, libraries = 0, settings = 0;
 };
 
+// Returns whether the user who has asked for a change still may make it. Earlier changes may have revoked that right.
+using MayChange = std::function<bool()>;
+
 struct Server {
   // Turns a command, such as ACL SETUSER with its arguments, into the complete values that it leads to.
   std::function<Resolution(const std::vector<std::string>& command, const Document& document)> resolve;

@@ -1,5 +1,6 @@
 #include "core/shared/author.hpp"
 
+#include "base/joined.hpp"
 #include "base/mutation.hpp"
 #include "base/text.hpp"
 
@@ -18,10 +19,10 @@ Reply unchanged(const std::string& reason) { return Reply::error("ERR nothing wa
 
 }  // namespace
 
-void Author::add(CommandTicket client, Arguments command, bool is_forced) {
+void Author::add(CommandTicket client, Arguments command, bool is_forced, MayChange may_change) {
   constexpr std::size_t most_waiting = 1'000;
   if (requests_.size() >= most_waiting) return out_.reply(client, unchanged("too many changes are waiting"));
-  requests_.push_back({client, std::move(command), is_forced});
+  requests_.push_back({client, std::move(command), is_forced, std::move(may_change)});
 }
 
 bool Author::is_majority(std::size_t nodes) const {
@@ -46,6 +47,9 @@ void Author::begin() {
   auto& request = requests_.front();
   request.deadline = std::min(request.deadline, now_ + retry_time);
   if (const auto reason = obstacle(); !reason.empty()) return finish(unchanged(reason));
+  if (!request.may_change())
+    return finish(
+        Reply::error("NOPERM this user is disabled, or no longer has the right to make this change"));
   const auto& document = store_.document();
   auto [entries, error] = store_.server().resolve(request.command, document);
   if (!error.empty()) return finish(Reply::error(std::move(error)));
@@ -133,14 +137,8 @@ std::string Author::problems_text() {
   constexpr std::size_t most_named = 10;
   auto problems = attempt_->problems;
   for (const auto& node : attempt_->poll.silent()) problems[node] = "it has not answered";
-  std::string text;
-  std::size_t named = 0;
-  for (const auto& [node, problem] : problems) {
-    if (named++ == most_named)
-      return text + "; and " + std::to_string(problems.size() - most_named) + " more";
-    text.append(text.empty() ? "" : "; ").append(local_.name_of(node)).append(": ").append(problem);
-  }
-  return text;
+  return joined_briefly(problems, most_named, "; ",
+                        [&](const auto& one) { return local_.name_of(one.first) + ": " + one.second; });
 }
 
 void Author::release() {

@@ -14,7 +14,7 @@ class Author : Component {
   Author(Services& services, Store& store, Reconciler& reconciler)
       : Component(services), store_(store), reconciler_(reconciler) {}
 
-  void add(CommandTicket client, Arguments command, bool is_forced);
+  void add(CommandTicket client, Arguments command, bool is_forced, MayChange may_change);
   void on_message(const NodeId& from, const Vote& response);
   void on_message(const NodeId& from, const Applied& response);
   void step();
@@ -24,6 +24,7 @@ class Author : Component {
     CommandTicket client = 0;
     Arguments command;
     bool is_forced = false;
+    MayChange may_change;
     Instant deadline = Instant::never();  // for new attempts; it counts from the first one
   };
   struct Attempt {

@@ -28,9 +28,7 @@ std::string Comparison::names_of(const std::vector<NodeId>& nodes) const {
                     std::to_string(endpoint.port != 0 ? endpoint.port : endpoint.tls_port));
   }
   std::ranges::sort(names);
-  names.resize(std::min(names.size(), most_named));
-  return joined(names, ", ") +
-         (nodes.size() > most_named ? " and " + std::to_string(nodes.size() - most_named) + " more" : "");
+  return joined_briefly(names, most_named, ", ");
 }
 
 // A setting that only some releases have is no difference, and an arbiter needs no libraries.

@@ -6,13 +6,14 @@
 
 namespace vswim::core::shared {
 
-void SharedConfiguration::command(const Invocation& call) {
+void SharedConfiguration::command(const Invocation& call, MayChange may_change) {
   const auto& words = call.arguments;
   if (equal_ignoring_case(words.front(), "list"))
     return out_.reply(call.ticket, text_reply(listing(), call.caller.resp < 3));
   if (equal_ignoring_case(words.front(), "diff")) return comparison_.add(call);
   const bool is_forced = equal_ignoring_case(words.front(), "force");
-  author_.add(call.ticket, {words.begin() + (is_forced ? 1 : 0), words.end()}, is_forced);
+  author_.add(call.ticket, {words.begin() + (is_forced ? 1 : 0), words.end()}, is_forced,
+              std::move(may_change));
 }
 
 std::string SharedConfiguration::listing() const {

@@ -17,7 +17,7 @@ class SharedConfiguration : Component {
         author_(services, store, reconciler),
         comparison_(services, store) {}
 
-  void command(const Invocation& call);  // The arguments are those after SWIM.ALL.
+  void command(const Invocation& call, MayChange may_change);  // The arguments are those after SWIM.ALL.
   void on_message(const NodeId& from, const Message& message);
   void step() { step_all(reconciler, voter_, author_, comparison_); }
   void tick();

@@ -83,9 +83,10 @@ void compare_users(const std::string& source, const Reply& source_reply, const R
     if (is_copy(name)) {
       found.user_changes.push_back({"ACL", "DELUSER", name});
     } else {
-      remark(name,
-             " does not exist at " + source +
-                 ": if it was deleted there, run ACL DELUSER here, after SWIM.ALL if the user is managed");
+      remark(
+          name,
+          " does not exist at " + source +
+              ": if it was deleted there, run ACL DELUSER here, or SWIM.ALL ACL DELUSER for a managed user");
     }
   }
   for (const auto& [name, rules] : found.source_users) {

@@ -113,7 +113,7 @@ void add_shared_facts(const Components& c, Facts& facts) {
   facts.setting_fingerprint = fingerprints.settings;
   facts.shared_is_unconfirmed = c.shared.reconciler.is_unconfirmed();
   facts.shared_has_failed = !store.progress().failures.empty() || !store.progress().save_error.empty();
-  facts.shared_is_ignored = c.local.settings.ignores_shared_configuration;
+  facts.ignores_managed_users = c.local.settings.ignores_managed_users;
 }
 
 std::vector<NodeId> ids_of(std::string_view text) {

@@ -10,9 +10,7 @@ namespace vswim::core::status {
 
 std::string some_of(std::span<const std::string> addresses) {
   constexpr std::size_t most_shown = 3;
-  if (addresses.size() <= most_shown) return joined(addresses, ", ");
-  return joined(addresses.first(most_shown), ", ") + " and " + std::to_string(addresses.size() - most_shown) +
-         " more";
+  return joined_briefly(addresses, most_shown, ", ");
 }
 
 std::vector<std::string> module_warnings(const Cluster& cluster) {

@@ -16,7 +16,7 @@ std::vector<std::string> shared_warnings(const Cluster& cluster) {
       const Facts& facts = *node.facts;
       if (facts.shared_is_unconfirmed) unconfirmed.push_back(node.address);
       if (facts.shared_has_failed) failing.push_back(node.address);
-      if (facts.shared_is_ignored) ignoring.push_back(node.address);
+      if (facts.ignores_managed_users) ignoring.push_back(node.address);
       if (shard.slots.none()) continue;
       users.insert(facts.user_fingerprint);
       settings.insert(facts.setting_fingerprint);

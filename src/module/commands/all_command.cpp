@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "module/commands/command_context.hpp"
+#include "module/server_api/users.hpp"
 
 namespace vswim::module {
 
@@ -58,11 +59,14 @@ bool has_valid_arguments(const Form& form, std::span<const std::string> rest) {
 }
 
 std::string user_of(const CommandContext& context, Ctx* ctx) {
-  String* name = context.api.GetClientUserNameById(ctx, context.run_as.client_of(ctx));
-  if (name == nullptr) return "default";
-  std::string user(context.api.text(name));
-  context.api.FreeString(ctx, name);
-  return user;
+  return user_name_of(context.api, ctx, context.run_as.client_of(ctx)).value_or("default");
+}
+
+// A user of another module is not found by its name, and SWIM.ALL cannot have changed it.
+bool may_change(const Api& api, const std::string& user, const Form& form) {
+  const auto needed = split(form.needs, ' ');
+  return may_run(api, user, {"swim.all", "list"}).value_or(true) &&
+         may_run(api, user, {api.names.of(needed.at(0)), needed.at(1), "name"}).value_or(true);
 }
 
 std::string denial_of(const CommandContext& context, Ctx* ctx, const Form& form) {
@@ -106,9 +110,9 @@ void answer_all(const CommandContext& context, Ctx* ctx, const std::vector<Strin
     return refuse(std::string("ERR syntax error; the form is SWIM.ALL ") + form->help);
   if (const auto denial = denial_of(context, ctx, *form); !denial.empty()) return refuse(denial);
   command.front() = form->first;
-  if (form->second != nullptr) words.push_back(user_of(context, ctx) + " " + form->needs);
   const auto ask = [&](core::CommandTicket ticket, const core::Caller& caller) {
-    context.ask_all(ticket, words, caller);
+    context.ask_all(ticket, words, caller,
+                    [&api, form, user = user_of(context, ctx)] { return may_change(api, user, *form); });
   };
   const auto reply = [&api](Ctx* replying, core::CommandTicket, const core::Reply& result) {
     send_reply(api, replying, result);

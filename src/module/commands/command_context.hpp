@@ -62,7 +62,10 @@ struct CommandContext {
   std::function<void(Ctx*, core::CommandTicket, std::vector<String*>& words)> run_named_migrate;
   std::function<void(bool failover_asked)> stop_serving;
   std::function<bool()> abort_shutdown;  // It returns false if no shutdown is being prepared.
-  ClusterCommands::Ask ask_all;          // It passes SWIM.ALL to Core.
+  // It passes SWIM.ALL to Core.
+  std::function<void(core::CommandTicket, const std::vector<std::string>&, const core::Caller&,
+                     core::shared::MayChange)>
+      ask_all;
 };
 
 }  // namespace vswim::module

@@ -122,7 +122,7 @@ core::Settings Settings::for_core() const {
   settings.tells_link = settings.names_keys = settings.takes_wishes = true;
   settings.clear_bus = server_.yes("tls-cluster") && own.secrets.empty();
   settings.has_secret = !own.secrets.empty();
-  settings.ignores_shared_configuration = own.ignore_managed_users;
+  settings.ignores_managed_users = own.ignore_managed_users;
   settings.migration_bytes_per_second = own.migration_bytes_per_second;
   settings.serve_without_majority = own.serve_without_majority;
   settings.core_stall_limit = milliseconds(own.core_stall_limit_ms);

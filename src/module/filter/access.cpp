@@ -77,9 +77,7 @@ Access::Verdict Access::by_rules(std::uint64_t client, String** words, int count
 
 Access::Verdict Access::of(ClientState& client, String** words, int count) {
   if (!client.authenticated && !is_open()) {
-    String* name = api_.GetClientUserNameById(ctx_, client.id);
-    client.authenticated = name && api_.text(name) != "default";
-    if (name) api_.FreeString(ctx_, name);
+    client.authenticated = user_name_of(api_, ctx_, client.id).value_or("default") != "default";
     const bool tells = api_.GetServerVersion() >= tells_who_has_authenticated;
     ClientInfo info;
     if (!client.authenticated && tells && api_.GetClientInfoById(&info, client.id) == api_ok)

@@ -6,6 +6,14 @@
 
 namespace vswim::module {
 
+std::optional<std::string> user_name_of(const Api& api, Ctx* ctx, std::uint64_t client) {
+  String* name = api.GetClientUserNameById(ctx, client);
+  if (name == nullptr) return std::nullopt;
+  std::string text(api.text(name));
+  api.FreeString(ctx, name);
+  return text;
+}
+
 std::vector<std::string> rules_of(const Api& api, User* user) {
   String* rules = api.GetModuleUserACLString(user);
   const auto parts = split_words(api.text(rules), " ");

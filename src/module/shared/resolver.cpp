@@ -4,7 +4,6 @@
 
 #include "base/joined.hpp"
 #include "base/text.hpp"
-#include "module/server_api/users.hpp"
 #include "module/shared/setting_names.hpp"
 
 namespace vswim::module {
@@ -129,23 +128,13 @@ Resolution adopt(const OwnValues& values, const Document& document, Kind kind) {
   return result;
 }
 
-// A user of another module is not found by its name, and SWIM.ALL cannot have changed it.
-bool is_still_allowed(const Api& api, const std::string& user_and_command) {
-  const auto words = split(user_and_command, ' ');
-  return may_run(api, words.at(0), {"swim.all", "list"}).value_or(true) &&
-         may_run(api, words.at(0), {api.names.of(words.at(1)), words.at(2), "name"}).value_or(true);
-}
-
 }  // namespace
 
-Resolution resolve_command(const OwnValues& values, const OwnedWords& request, const Document& document) {
-  if (!is_still_allowed(values.api, request.back()))
-    return failure("NOPERM this user is disabled, or no longer has the right to make this change");
-  const Rest command = Rest(request).first(request.size() - 1);
+Resolution resolve_command(const OwnValues& values, const OwnedWords& command, const Document& document) {
   const auto is = [&](std::size_t index, std::string_view word) {
     return equal_ignoring_case(command[index], word);
   };
-  const Rest rest = command.subspan(2);
+  const Rest rest = Rest(command).subspan(2);
   if (is(0, "unset")) return unset(document, kind_named(command[1]), rest);
   if (is(0, "adopt")) return adopt(values, document, kind_named(command[1]));
   if (is(1, "set")) return set_settings(values, document, rest);
