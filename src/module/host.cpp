@@ -154,11 +154,12 @@ bool Host::start_node(std::string& error) {
   node_ = runtime::Node::start(
       settings, [this] { loop_.wake(); }, error);
   if (!node_) return false;
-  engine_.remember_histories(std::filesystem::path(settings.directory) / settings.state_file);
+  const auto state_file = std::filesystem::path(settings.directory) / settings.state_file;
+  engine_.remember_histories(state_file);
   engine_.aof_marks.open(std::filesystem::path(settings.directory) / (settings.state_file + ".marks"),
                          std::string(settings_.server().text("appenddirname")),
                          std::string(settings_.server().text("appendfilename")));
-  if (!shared_.open(std::filesystem::path(settings.directory) / settings.state_file, error)) return false;
+  if (!shared_.open(state_file, node_->follows_older_release(), error)) return false;
   security_.apply_keyring();
   core_.introduce(node_->node_id(), node_->shard_id());
   orderly_end_.open(std::filesystem::path(settings.directory) / (settings.state_file + ".end"));

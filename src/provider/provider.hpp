@@ -96,6 +96,7 @@ class Provider {
 
   const NodeId& node_id() const;
   const ShardId& shard_id() const;
+  bool follows_older_release() const;  // A release without SWIM.ALL had written the state file.
   const Counters& counters() const;
 
   // For the simulator's checkers and INFO.

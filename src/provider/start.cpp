@@ -86,6 +86,7 @@ void Provider::State::start_fresh(Instant now) {
   record.cluster = rng.id<ClusterId>();
   record.generation = {1};
   record.join = {1};
+  record.keeps_shared_file = true;
   record.membership = {1, rng.id<ShardId>(), {1}};
   start_machines(now);
   seats.emplace(record.membership.shard,
@@ -106,6 +107,7 @@ bool Provider::State::start_from(Instant now, const std::vector<wire::FileRecord
   }
   record = *history.node;
   if (!stand_in) record.generation = record.generation.next();
+  follows_older_release = !std::exchange(record.keeps_shared_file, true);
   wants_news = true;
   start_machines(now);
   swim->merge(now, history.members.members, true);

@@ -46,6 +46,7 @@ class Driver {
   void set_loopback_only(bool only);
   void set_sentinel(const sentinel::Settings& settings);
   void set_advertised(const Address& advertised);
+  bool follows_older_release() const { return provider_->follows_older_release(); }
   std::uint16_t bus_port() const { return settings_.bus_port; }
 
  private:

@@ -26,7 +26,7 @@ auto add(Builder& builder, const NodeRecord& record) {
   const auto uuid = to_flat(record.move.uuid);
   return fbs::CreateNodeRecord(builder, &node, &cluster, record.generation.value, record.join.value,
                                record.membership.number, &shard, record.membership.epoch.value,
-                               record.move.active, &target, &uuid);
+                               record.move.active, &target, &uuid, record.keeps_shared_file);
 }
 auto add(Builder& builder, const KnownMembersRecord& record) {
   return fbs::CreateKnownMembersRecord(builder, add_members(builder, record.members));
@@ -67,6 +67,7 @@ bool get(const fbs::NodeRecord& flat, Budget&, NodeRecord& record) {
   record.membership = {flat.membership_number(), from_flat<ShardId>(flat.shard()), {flat.shard_epoch()}};
   record.move = {flat.move_active(), from_flat<ShardId>(flat.move_target()),
                  from_flat<VoterUuid>(flat.move_uuid())};
+  record.keeps_shared_file = flat.keeps_shared_file();
   return flat.node() != nullptr && flat.cluster() != nullptr;
 }
 bool get(const fbs::KnownMembersRecord& flat, Budget&, KnownMembersRecord& record) {

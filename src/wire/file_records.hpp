@@ -45,6 +45,8 @@ struct NodeRecord {  // the newest one counts
   JoinNumber join;
   ShardMembership membership;
   MoveIntent move;
+  // Releases without SWIM.ALL drop this field when they start, which shows that they have used the folder.
+  bool keeps_shared_file = false;
   bool operator==(const NodeRecord&) const = default;
 };
 struct KnownMembersRecord {  // a hint: whom to announce to after a restart; the newest one counts

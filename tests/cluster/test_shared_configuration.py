@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """SWIM.ALL changes settings, users and functions on all servers, and they stay changed."""
 import concurrent.futures
+import contextlib
 import json
 import shutil
 import signal
@@ -385,6 +386,68 @@ def test_a_cluster_with_an_older_release_refuses_changes_and_keeps_serving():
     check(f"{cluster[3].port}" in refused(cluster[0], "a release of valkey-swim without", "CONFIG", "SET", "hz", 20), "its name")
     check("Not compared" in shown(cluster[0], "DIFF"), shown(cluster[0], "DIFF"))
     equal([primary.call("FLUSHALL") for primary, _, _ in cluster.shards()], ["OK"] * 2, "writes")
+
+
+def test_libraries_that_have_exchanged_their_functions_are_put_back_after_a_restore():
+    def code(name, function):
+        return library(function, reply=name).replace(f"name={function}", f"name={name}")
+
+    server = DataSet(2, 1, config=SECRET).start().primary()
+    for name, function in ("left", "one"), ("right", "two"):
+        change(server, "FUNCTION", "LOAD", code(name, function))
+    dump = server.call("FUNCTION", "DUMP")
+    for name, function in ("left", "spare"), ("right", "one"), ("left", "two"):
+        change(server, "FUNCTION", "LOAD", "REPLACE", code(name, function))
+    server.call("FUNCTION", "RESTORE", dump, "FLUSH")
+    wait_until(lambda: [server.call("FCALL", name, 0) for name in ("one_f", "two_f")] == ["right", "left"], "both are back")
+
+
+def test_a_revoked_user_cannot_list_the_keys_of_a_returning_server():
+    data = DataSet(3, 0, config=SECRET).start()
+    primary, (replica, _) = data.primary(), data.replicas()
+    primary.call("SET", "key", "value")
+    change(primary, "ACL", "SETUSER", "app", "on", ">old", "~*", "+@all")
+    wait_until(lambda: replica.call("DBSIZE") == 1, "the replica has the key")
+    replica.call("SAVE")
+    replica.kill()
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "DELUSER", "app"), "the user is deleted")
+    replica.start(wait=False)
+    client = wait_until(replica.connect, "it accepts connections", every_s=0.001)
+    with contextlib.suppress(OSError):  # The server disconnects the user when it learns of the change.
+        login, keys = client.pipeline([["AUTH", "app", "old"], ["KEYS", "*"]])
+        check(login != "OK" or isinstance(keys, RespError), f"the deleted user has read {keys}")
+    wait_until(lambda: replica.call("KEYS", "*") == ["key"], "other users can list the keys")
+
+
+def test_an_upgrade_after_a_rollback_does_not_bring_old_passwords_back():
+    if not PREVIOUS.exists():
+        raise Skipped("the previous release is not built (tools/build-previous, which needs the git history)")
+    data = DataSet(3, 0, config=SECRET).start()
+    servers = [data.primary(), *data.replicas()]
+    current = servers[0].module
+    change(servers[0], "ACL", "SETUSER", "app", "on", ">old")
+
+    def restart(some, module):
+        for server in some:
+            server.kill()
+            server.module = module
+            server.start()
+
+    for module in PREVIOUS, current:
+        restart(servers[-1:], module)
+    wait_until(lambda: logs_in(servers[-1], "app", "old"), "a single server gets the user from the others again")
+    wait_until((servers[-1].folder / FILE).exists, "it has saved the user")
+    for module in PREVIOUS, current:
+        restart(servers, module)
+    for server in servers:
+        equal(server.call("ACL", "USERS"), ["default"], "the users after all servers were rolled back")
+        check(f"{FILE}.before-rollback" in server.log(), "the log names the old file")
+    for server in servers:
+        server.kill()
+    (servers[0].folder / f"{FILE}.before-rollback").rename(servers[0].folder / FILE)
+    for server in servers:
+        server.start()
+    wait_until(lambda: all(logs_in(server, "app", "old") for server in servers), "the old file can be put back")
 
 
 if __name__ == "__main__":

@@ -277,6 +277,8 @@ bool Filter::passes_at_once(const Call& call) {
 bool Filter::is_treated(const Call& call) {
   const Command& command = call.command;
   if (command.special == Special::none) return false;
+  if (command.special == Special::keyspace && table.awaits_configuration && !call.client.in_transaction)
+    return stop(call, {Decision::hold, ""}), true;
   const SpecialCommand& special = specials_.find(command.special, !table.policy.routes_by_slot);
   if (special.refused && !command.has_keys()) {
     const std::string text = router.refusal_of(command, call.arguments);

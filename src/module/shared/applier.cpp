@@ -137,8 +137,8 @@ void Applier::apply_settings(const Document& document) {
 bool Applier::apply_libraries(const Document& document, Libraries mode) {
   const auto due = due_entries(document, Kind::library);
   const auto present = due.empty() || mode == Libraries::ignored ? Values{} : values_.libraries();
-  const Api& api = values_.api;
   bool has_written = false;
+  Due clashing;
   for (const auto* one : due) {
     const auto& [name, entry] = *one;
     auto& applied = applied_.at(name);
@@ -151,18 +151,33 @@ bool Applier::apply_libraries(const Document& document, Libraries mode) {
                          : mode == Libraries::foreign ? from_source
                                                       : cannot_write);
     } else {
-      Strings words(api);
-      for (const auto& word :
-           entry.value ? OwnedWords{"LOAD", "REPLACE", *entry.value} : OwnedWords{"DELETE", name.text})
-        words.add(word);
-      const Reply reply(api, api.CallReplicated(values_.ctx, "FUNCTION", "v", words.data(), words.size()));
-      note_outcome(name, !reply.failed()        ? ""
-                         : reply.text().empty() ? cannot_write
-                                                : std::string(reply.text()));
+      const bool is_first_attempt = !failures_.contains(name) || is_temporary(failures_.at(name));
+      const auto error = put_library(name.text, entry.value);
+      if (is_first_attempt && error.ends_with("already exists")) clashing.push_back(one);
+      note_outcome(name, error);
       has_written = true;
     }
   }
+  replace_together(clashing, present);
   return has_written;
+}
+
+// A function may have moved from one library to another, whose old version then has to go first.
+void Applier::replace_together(const Due& libraries, const Values& present) {
+  for (const auto* one : libraries) put_library(one->first.text, std::nullopt);
+  for (const auto* one : libraries) note_outcome(one->first, put_library(one->first.text, one->second.value));
+  for (const auto* one : libraries) {
+    if (failures_.contains(one->first)) put_library(one->first.text, value_in(present, one->first.text));
+  }
+}
+
+std::string Applier::put_library(const std::string& name, const std::optional<std::string>& code) const {
+  const Api& api = values_.api;
+  Strings words(api);
+  for (const auto& word : code ? OwnedWords{"LOAD", "REPLACE", *code} : OwnedWords{"DELETE", name})
+    words.add(word);
+  const Reply reply(api, api.CallReplicated(values_.ctx, "FUNCTION", "v", words.data(), words.size()));
+  return !reply.failed() ? "" : reply.text().empty() ? cannot_write : std::string(reply.text());
 }
 
 bool Applier::awaits_library() const {

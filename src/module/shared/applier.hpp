@@ -38,6 +38,9 @@ class Applier {
   };
   Due due_entries(const core::shared::Document& document, core::shared::Kind kind);
   void note_results(const Due& due, core::shared::Kind kind);
+  // It deletes the library if there is no code, and returns the error.
+  std::string put_library(const std::string& name, const std::optional<std::string>& code) const;
+  void replace_together(const Due& libraries, const Values& present);
   void note_outcome(const core::shared::Name& name, const std::string& error);
 
   const OwnValues& values_;

@@ -1,6 +1,7 @@
 #include "module/shared/shared_host.hpp"
 
 #include <chrono>
+#include <cstdio>
 
 #include "module/shared/objections.hpp"
 #include "module/shared/resolver.hpp"
@@ -21,11 +22,25 @@ SharedHost::SharedHost(const Api& api, Ctx* ctx, const Log& log, const Settings&
       applier_(values_, settings.own, log),
       file_(hooks_.wake) {}
 
+// The older release has ignored the file, so its passwords may have been changed since.
+void SharedHost::set_aside(const std::string& path) {
+  const auto backup = path + ".before-rollback";
+  if (std::rename(path.c_str(), backup.c_str()) == 0)
+    log_.warning(
+        "a release without SWIM.ALL has run here, so the managed settings, users and functions may be out of "
+        "date. "
+        "This server uses its own files, and what the other servers still manage. The old values are in " +
+        backup);
+}
+
 // After CONFIG SET dir, the state file in the new folder is a link to the real one.
-bool SharedHost::open(const std::filesystem::path& state_file, std::string& error) {
+bool SharedHost::open(const std::filesystem::path& state_file, bool follows_older_release,
+                      std::string& error) {
   std::error_code unresolved;
   const auto real = std::filesystem::canonical(state_file, unresolved);
-  auto document = file_.open((unresolved ? state_file : real).string() + ".shared", error);
+  const auto path = (unresolved ? state_file : real).string() + ".shared";
+  if (follows_older_release) set_aside(path);
+  auto document = file_.open(path, error);
   if (!document) return false;
   core::shared::Server server;
   server.resolve = [this](const OwnedWords& command, const auto& current) {
