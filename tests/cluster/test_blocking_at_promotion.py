@@ -54,7 +54,8 @@ def promote(cluster, replica, commands):
 
 
 def test_blocking_commands_at_the_moment_of_a_promotion():
-    with Cluster(6).start() as cluster:
+    # Each promotion elects a leader of the shard log. With a long lease, that does not depend on the speed of the disk.
+    with Cluster(6, config={"swim.lease-ttl-ms": 10_000}).start() as cluster:
         cluster.create(replicas=1)
         primary, (replica,), slots = cluster.shards()[0]
         tag = "{" + tag_of(slots[0]) + "}"

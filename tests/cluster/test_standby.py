@@ -234,6 +234,7 @@ def test_a_demoted_shard_accepts_a_source_shard_with_far_fewer_keys():
         shut_down(server)
     second.start()
     wait_until(lambda: command_takeover(second[0], "FORCE").startswith("OK"), "FORCE", 60)
+    second.wait_ok()  # The other server learns of the slots by gossip.
     second[0].call("FLUSHALL")
     load_keys(second.addresses, KEYS // 5, name="later")
     first.start()
