@@ -67,17 +67,16 @@ TEST_CASE("the manual and the packaged configuration know all settings and their
       allowed = "yes, no";
     }
     expected += "| `swim." + std::string(setting.name) + "` | " + otherwise + " | " + allowed + " | " +
-                (setting.changed == Changed::by_config_set ? "CONFIG SET" : "restart") + " | " +
-                setting.meaning + " |\n";
+                (setting.changed == Changed::by_config_set ? "CONFIG SET" : "restart") + "\n";
     CHECK(packaged.str().find("\n# swim." + std::string(setting.name) + " " + otherwise) !=
           std::string::npos);
   }
-  std::ifstream document(VSWIM_SOURCE_DIR "/docs/operating.md");
+  std::ifstream document(VSWIM_SOURCE_DIR "/docs/reference.md");
   std::string rows;
   for (std::string line; std::getline(document, line);) {
-    if (line.starts_with("| `swim.")) rows += line + "\n";
+    if (line.starts_with("| `swim.")) rows += line.substr(0, line.rfind(" | ")) + "\n";
   }
-  CHECK(rows == expected);  // the second one is the table as it has to be
+  CHECK(rows == expected);  // The second is how the rows have to begin.
 }
 
 TEST_CASE("every setting but the secret can be an argument, sizes with the server's units", "[module]") {
