@@ -12,6 +12,7 @@ from harness import Cluster, Skipped, Writer, check, equal, main, wait_until
 from processes import new_folder
 from resp import RespError
 from sets import DataSet
+from test_follow import command_takeover, follows
 from test_release_upgrade import PREVIOUS
 from test_standby import source_cluster, standby_of
 
@@ -448,6 +449,15 @@ def test_an_upgrade_after_a_rollback_does_not_bring_old_passwords_back():
     for server in servers:
         server.start()
     wait_until(lambda: all(logs_in(server, "app", "old") for server in servers), "the old file can be put back")
+
+
+def test_a_follower_loads_from_disk_whatever_is_managed():
+    source = source_cluster(1)
+    follower, _ = sorted(standby_of(source, 2, SECRET), key=lambda server: not follows(server, source[0]))
+    wait_until(lambda: follower.call("SWIM.ALL", "CONFIG", "SET", "repl-diskless-load", "swapdb"), "the setting is changed")
+    wait_until(lambda: setting(follower, "repl-diskless-load") == "disabled", "the follower overrides it")
+    equal(command_takeover(follower), "OK", "the takeover")
+    wait_until(lambda: setting(follower, "repl-diskless-load") == "swapdb", "the managed value applies after the takeover")
 
 
 if __name__ == "__main__":
