@@ -7,6 +7,7 @@
 #include "module/keyspace/module_values.hpp"
 #include "module/keyspace/plain_strings.hpp"
 #include "module/keyspace/slot_dropper.hpp"
+#include "module/server_api/skipped_writes.hpp"
 
 namespace vswim::module {
 namespace {
@@ -52,6 +53,11 @@ std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const co
   if (const auto* emptying = std::get_if<core::EmptySlots>(&waiting_.front())) {
     answer.transfer = emptying->transfer;
     if (!empty_further(ctx, *emptying, counts, answer.error)) return answers;
+    if (answer.error.empty() && writes_skipped_at_start(api_, ctx, "default").contains("restore"))
+      answer.error =
+          "the target would lose the keys at its next start, because this release of Valkey loads its "
+          "append-only "
+          "file with the rights of the user default. Give that user ~* and +@write; it may stay off";
   } else {
     const auto& keys = std::get<core::ImportKeys>(waiting_.front());
     answer.transfer = keys.transfer;

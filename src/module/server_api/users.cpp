@@ -14,6 +14,18 @@ std::optional<std::string> user_name_of(const Api& api, Ctx* ctx, std::uint64_t 
   return text;
 }
 
+std::string rule_text_of(const Api& api, std::string_view name) {
+  Strings words(api);
+  words.add(name);
+  User* user = api.GetModuleUserFromUserName(words.data()[0]);
+  if (user == nullptr) return "";
+  String* rules = api.GetModuleUserACLString(user);
+  std::string text(api.text(rules));
+  api.FreeString(nullptr, rules);
+  api.FreeModuleUser(user);
+  return text;
+}
+
 std::vector<std::string> rules_of(const Api& api, User* user) {
   String* rules = api.GetModuleUserACLString(user);
   const auto parts = split_words(api.text(rules), " ");
