@@ -159,7 +159,7 @@ bool Host::start_node(std::string& error) {
   engine_.aof_marks.open(std::filesystem::path(settings.directory) / (settings.state_file + ".marks"),
                          std::string(settings_.server().text("appenddirname")),
                          std::string(settings_.server().text("appendfilename")));
-  if (!shared_.open(state_file, node_->follows_older_release(), error)) return false;
+  if (!shared_.open(state_file, node_->kept_shared_file(), error)) return false;
   security_.apply_keyring();
   core_.introduce(node_->node_id(), node_->shard_id());
   orderly_end_.open(std::filesystem::path(settings.directory) / (settings.state_file + ".end"));

@@ -139,6 +139,7 @@ void Host::loading_changed(std::uint64_t what) {
   if (begins) {
     starting_load_ = what != event::loading_replica_start;
     if (starting_load_) shared_.before_first_load();
+    situation_.manages_users = shared_.manages_anything();
     if (starting_load_)
       return refuse_slot_imports(what == event::loading_aof_start ? engine_.aof_marks.base().string()
                                                                   : settings_.dump_path());

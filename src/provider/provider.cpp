@@ -265,7 +265,7 @@ Output Provider::take_output() {
 }
 
 const NodeId& Provider::node_id() const { return state_->record.node; }
-bool Provider::follows_older_release() const { return state_->follows_older_release; }
+bool Provider::kept_shared_file() const { return state_->kept_shared_file; }
 const ShardId& Provider::shard_id() const { return state_->record.membership.shard; }
 const Counters& Provider::counters() const { return state_->counters; }
 

@@ -96,7 +96,7 @@ class Provider {
 
   const NodeId& node_id() const;
   const ShardId& shard_id() const;
-  bool follows_older_release() const;  // A release without SWIM.ALL had written the state file.
+  bool kept_shared_file() const;  // The previous start was of a release with SWIM.ALL.
   const Counters& counters() const;
 
   // For the simulator's checkers and INFO.

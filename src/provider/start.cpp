@@ -107,7 +107,7 @@ bool Provider::State::start_from(Instant now, const std::vector<wire::FileRecord
   }
   record = *history.node;
   if (!stand_in) record.generation = record.generation.next();
-  follows_older_release = !std::exchange(record.keeps_shared_file, true);
+  kept_shared_file = std::exchange(record.keeps_shared_file, true);
   wants_news = true;
   start_machines(now);
   swim->merge(now, history.members.members, true);

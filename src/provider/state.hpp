@@ -147,7 +147,7 @@ struct Provider::State {
   Settings settings;
   Rng rng;
   wire::NodeRecord record;
-  bool follows_older_release = false;
+  bool kept_shared_file = false;
   std::optional<swim::Swim> swim;
   std::optional<gossip::Gossip> global;
   std::optional<gossip::Gossip> shard_gossip;

@@ -46,7 +46,7 @@ class Driver {
   void set_loopback_only(bool only);
   void set_sentinel(const sentinel::Settings& settings);
   void set_advertised(const Address& advertised);
-  bool follows_older_release() const { return provider_->follows_older_release(); }
+  bool kept_shared_file() const { return provider_->kept_shared_file(); }
   std::uint16_t bus_port() const { return settings_.bus_port; }
 
  private:

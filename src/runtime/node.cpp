@@ -33,7 +33,7 @@ struct Node::State {
   Mailbox mailbox;
   Driver driver;
   std::thread thread;
-  bool follows_older_release = false;
+  bool kept_shared_file = false;
 };
 
 std::unique_ptr<Node> Node::start(const NodeSettings& settings, std::function<void()> wake,
@@ -42,7 +42,7 @@ std::unique_ptr<Node> Node::start(const NodeSettings& settings, std::function<vo
   if (seeded.seed == 0) seeded.seed = system_randomness<std::uint64_t>();
   auto state = std::make_unique<State>(seeded, std::move(wake));
   if (!state->driver.open(error)) return nullptr;
-  state->follows_older_release = state->driver.follows_older_release();
+  state->kept_shared_file = state->driver.kept_shared_file();
   auto& running = *state;
   asio::post(running.context, [&running] { running.driver.begin(); });
   running.thread = start_quiet_thread("swim-node", [&running, keeper = settings.keeper] {
@@ -102,7 +102,7 @@ void Node::set_advertised(const Address& advertised) {
 }
 
 NodeId Node::node_id() const { return state_->mailbox.node_id(); }
-bool Node::follows_older_release() const { return state_->follows_older_release; }
+bool Node::kept_shared_file() const { return state_->kept_shared_file; }
 ShardId Node::shard_id() const { return state_->mailbox.shard_id(); }
 std::vector<std::pair<std::string, std::string>> Node::info() const { return state_->mailbox.info(); }
 

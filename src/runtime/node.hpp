@@ -78,7 +78,7 @@ class Node {
 
   NodeId node_id() const;
   ShardId shard_id() const;
-  bool follows_older_release() const;  // A release without SWIM.ALL had written the state file.
+  bool kept_shared_file() const;  // The previous start was of a release with SWIM.ALL.
   std::vector<std::pair<std::string, std::string>> info() const;  // counters, last values
 
  private:

@@ -9,6 +9,8 @@ void Administrators::start() {
 
 void Administrators::act() {
   if (!is_running_) return;
+  // Every change is on a second server too, so it survives the rollbacks of one.
+  if (rng_.below(4) == 0) cluster_.node(0).shared_server().roll_back();
   for (auto count = 1 + rng_.below(3); count > 0; --count) {
     std::vector<Password*> valid;
     for (auto& password : passwords_) {

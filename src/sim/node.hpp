@@ -149,7 +149,7 @@ class Node {
   const provider::Provider& provider() const { return *provider_; }
   const core::Core& core() const { return *core_; }
   const Engine& engine() const { return *engine_; }
-  const SharedServer& shared_server() const { return shared_; }
+  SharedServer& shared_server() { return shared_; }
   const CoreSeen& seen() const { return seen_; }
   bool leads(const ShardId& shard) const;  // that shard's log
   const NodeId& id() const { return id_; }

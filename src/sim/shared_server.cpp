@@ -29,9 +29,14 @@ void SharedServer::start(core::Core& core, const NodeId& id) {
   if (std::exchange(owner_, id) != id) file_.clear();
   saving_.reset();
   progress_ = {};
+  auto saved = decode_file(file_).value_or(Document{});
+  if (std::exchange(was_rolled_back_, false)) {
+    saved.suspend();
+    file_ = encode_file(saved);
+  }
   core.share_configuration({resolve, [](const Entries&, bool) { return std::string(); },
                             [](std::uint64_t) { return Survey{}; }, [] { return Fingerprints{}; }},
-                           decode_file(file_).value_or(Document{}));
+                           std::move(saved));
   in_force_ = core.shared_document().entries();
 }
 
@@ -53,7 +58,7 @@ void SharedServer::finish_save() {
 
 bool SharedServer::accepts(const std::string& user, const std::string& password) const {
   const auto found = in_force_.find({Kind::user, user});
-  return found != in_force_.end() && found->second.value &&
+  return found != in_force_.end() && found->second.is_managed && found->second.value &&
          std::ranges::count(split_words(*found->second.value), password) > 0;
 }
 

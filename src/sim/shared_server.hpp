@@ -12,6 +12,7 @@ class SharedServer {
  public:
   // The file is gone if the server has lost its disk, which gives it another id.
   void start(core::Core& core, const NodeId& id);
+  void roll_back() { was_rolled_back_ = true; }  // An older release has run before the next start.
   void apply(const core::Core& core);
   bool begin_save(const core::Core& core);  // Returns false if nothing is to be saved now.
   void finish_save();
@@ -21,6 +22,7 @@ class SharedServer {
 
  private:
   NodeId owner_;
+  bool was_rolled_back_ = false;
   std::string file_;
   std::optional<std::pair<std::uint64_t, std::string>> saving_;  // a revision and its bytes
   core::shared::Entries in_force_;

@@ -2,17 +2,20 @@
 """SWIM.ALL changes settings, users and functions on all servers, and they stay changed."""
 import concurrent.futures
 import contextlib
+import itertools
 import json
 import shutil
 import signal
 
 import pytest
 
+from backups import NO_DELAY, back_up, run
 from harness import Cluster, Skipped, Writer, check, equal, main, wait_until
 from processes import new_folder
-from resp import RespError
+from resp import RespError, tag_of
 from sets import DataSet
 from test_follow import command_takeover, follows
+from test_migrate_slots import migrate, wait_ended
 from test_release_upgrade import PREVIOUS
 from test_standby import source_cluster, standby_of
 
@@ -209,6 +212,7 @@ def test_a_password_is_rotated_under_writers_without_a_failed_call_or_a_full_syn
     admins = [server.connect() for server in cluster]
     writer = Writer(cluster.addresses, pace_s=0.005, timeout_s=30)
     writer.start()
+    wait_until(lambda: writer.writes, "the client writes")
     syncs = [server.fields("INFO", "stats")["sync_full"] for server in cluster]
     change(cluster[0], "ACL", "SETUSER", "replicator", "on", ">old-password", "+psync", "+replconf", "+ping")
     for command in [
@@ -223,7 +227,7 @@ def test_a_password_is_rotated_under_writers_without_a_failed_call_or_a_full_syn
     refused(cluster[0], "could no longer log in", "ACL", "DELUSER", "replicator")
     refused(cluster[0], "FORCE UNSET", "UNSET", "CONFIG", "primaryauth")
     writer.stop()
-    equal((writer.writes > 0, writer.outages), (True, []), "the writes and the failed calls")
+    equal(writer.outages, [], "the failed calls")
     equal([server.fields("INFO", "stats")["sync_full"] for server in cluster], syncs, "the full syncs")
     for server in cluster:
         told = str([server.call("SLOWLOG", "GET", -1), server.log(), shown(server, "LIST"), shown(server, "DIFF")])
@@ -279,7 +283,17 @@ def test_changes_that_would_do_harm_at_the_next_restart_need_force():
     refused(primary, "SWIM.ALL FORCE UNSET", "UNSET", "USER", "repl")
     change(primary, "FORCE", "UNSET", "USER", "repl")
     refused(primary, "append-only file", "ACL", "SETUSER", "default", "reset")
+    refused(primary, "append-only file", "ACL", "SETUSER", "default", "-@dangerous")
+    refused(primary, "(xgroup|create, ", "ACL", "SETUSER", "default", "-xgroup")
+    change(primary, "ACL", "SETUSER", "default", "-keys", "-@hash", "+@write")
     change(primary, "ACL", "SETUSER", "default", "off")
+    admin = primary.connect()
+    admin.call("AUTH", "repl", "secret")
+    change(admin, "ACL", "SETUSER", "repl", "on")
+    change(admin, "ACL", "SETUSER", "admin", "on", ">secret", "+@all")
+    admin.call("AUTH", "admin", "secret")
+    change(admin, "ACL", "SETUSER", "repl", "-swim.all")
+    refused(admin, "an administrator would be left only if", "UNSET", "USER", "admin")
 
 
 def test_two_names_of_a_setting_are_one_entry():
@@ -442,10 +456,10 @@ def test_an_upgrade_after_a_rollback_does_not_bring_old_passwords_back():
         restart(servers, module)
     for server in servers:
         equal(server.call("ACL", "USERS"), ["default"], "the users after all servers were rolled back")
-        check(f"{FILE}.before-rollback" in server.log(), "the log names the old file")
+        check(f"{FILE}.old" in server.log(), "the log names the old file")
     for server in servers:
         server.kill()
-    (servers[0].folder / f"{FILE}.before-rollback").rename(servers[0].folder / FILE)
+    (servers[0].folder / f"{FILE}.old").rename(servers[0].folder / FILE)
     for server in servers:
         server.start()
     wait_until(lambda: all(logs_in(server, "app", "old") for server in servers), "the old file can be put back")
@@ -453,11 +467,100 @@ def test_an_upgrade_after_a_rollback_does_not_bring_old_passwords_back():
 
 def test_a_follower_loads_from_disk_whatever_is_managed():
     source = source_cluster(1)
-    follower, _ = sorted(standby_of(source, 2, SECRET), key=lambda server: not follows(server, source[0]))
+    standby = standby_of(source, 2, SECRET)
+    follower = wait_until(lambda: next((one for one in standby if any(follows(other, one) for other in standby)), None), "it leads")
     wait_until(lambda: follower.call("SWIM.ALL", "CONFIG", "SET", "repl-diskless-load", "swapdb"), "the setting is changed")
     wait_until(lambda: setting(follower, "repl-diskless-load") == "disabled", "the follower overrides it")
-    equal(command_takeover(follower), "OK", "the takeover")
+    wait_until(lambda: command_takeover(follower) == "OK", "the takeover")
     wait_until(lambda: setting(follower, "repl-diskless-load") == "swapdb", "the managed value applies after the takeover")
+
+
+def test_a_server_that_was_down_during_a_rollback_undoes_nothing():
+    if not PREVIOUS.exists():
+        raise Skipped("the previous release is not built (tools/build-previous, which needs the git history)")
+    data = DataSet(3, 0, config=SECRET).start()
+    *others, absent = servers = [data.primary(), *data.replicas()]
+    change(absent, "ACL", "SETUSER", "app", "on", ">old")
+    change(absent, "CONFIG", "SET", "hz", 20)
+    absent.kill()
+    wait_until(lambda: others[0].call("SWIM.ALL", "ACL", "DELUSER", "app"), "the user is deleted")
+    for module, server in itertools.product((PREVIOUS, absent.module), others):
+        server.kill()
+        server.module = module
+        server.start()
+    wait_until(lambda: others[0].call("SWIM.ALL", "CONFIG", "SET", "hz", 30), "the setting is changed")
+    absent.start()
+    wait_until(lambda: setting(absent, "hz") == "30" and not logs_in(absent, "app", "old"), "it has both changes")
+    equal([(setting(one, "hz"), one.call("ACL", "USERS")) for one in servers], [("30", ["default"])] * 3, "what they have")
+
+
+def test_a_new_state_file_suspends_the_managed_values():
+    (server,) = cluster = Cluster(1, config=SECRET).start()
+    cluster.create_small([server], [])
+    change(server, "ACL", "SETUSER", "app", "on", ">old")
+    server.kill()
+    (server.folder / "nodes.conf.swim").unlink()
+    equal(server.start().call("ACL", "USERS"), ["default"], "the users")
+
+
+def test_a_change_is_refused_while_a_server_is_too_busy_to_check_it():
+    cluster = Cluster(3, config=SECRET).start()
+    cluster.create_small(cluster[:], [])
+    script = cluster[2].connect()
+    cluster[2].call("CONFIG", "SET", "busy-reply-threshold", 100)
+    script.send(["EVAL", "while true do end", 0])
+    wait_until(lambda: "BUSY" in str(cluster[2].ask("PING")), "the script runs")
+    check(str(cluster[2].port) in refused(cluster[0], "has not checked", "CONFIG", "SET", "hz", 20), "the reply names it")
+    refused(cluster[0], "PARTIAL", "FORCE", "CONFIG", "SET", "hz", 30)
+    cluster[2].call("SCRIPT", "KILL")
+    wait_until(lambda: setting(cluster[2], "hz") == "30", "it applies the forced change")
+
+
+def test_acl_load_keeps_the_managed_users_while_the_data_loads():
+    cluster = Cluster(1, config=SECRET | {"loading-process-events-interval-bytes": 1024, "rdbcompression": "no"})
+    server = cluster[0]
+    server.config["aclfile"] = new_folder() / "users.acl"
+    server.config["aclfile"].write_text("user gone on >secret +@all\n")
+    cluster.start().create_small(cluster[:], [])
+    change(server, "ACL", "DELUSER", "gone")
+    server.call("EVAL", "for i = 1, 2000 do server.call('SET', '{a}' .. i, string.rep('x', 1000)) end", 1, "{a}")
+    server.call("SAVE")
+    server.kill()
+    server.config["key-load-delay"] = 50_000
+    server.start(wait=False)
+    wait_until(lambda: "loading:1" in server.call("INFO", "persistence"), "it loads")
+    server.ask("ACL", "LOAD")
+    equal(server.call("ACL", "USERS"), ["default"], "the users")
+    server.kill()
+
+
+def test_an_arbiter_cannot_store_a_library_that_the_other_servers_reject():
+    data = DataSet(2, 1, config=SECRET).start()
+    change(data.primary(), "FUNCTION", "LOAD", library())
+    refused(data.arbiters[0], "lib_f already exists", "FUNCTION", "LOAD", library().replace("name=lib", "name=second"))
+
+
+def test_a_restore_leaves_out_a_library_that_conflicts_with_a_managed_one():
+    server = DataSet(1, 1, config=SECRET | NO_DELAY).start().primary()
+    server.call("FUNCTION", "LOAD", library(reply="old").replace("name=lib", "name=former"))
+    folder = back_up(server)
+    server.call("FUNCTION", "FLUSH")
+    change(server, "FUNCTION", "LOAD", library())
+    done = run("restore", server, folder, "--replace")
+    check(done.returncode == 0 and "'former' is left out" in done.stdout + done.stderr, done.stderr)
+    wait_until(lambda: server.call("FCALL", "lib_f", 0) == "hello", "the managed library is back")
+
+
+def test_slots_do_not_move_to_a_server_that_would_skip_their_keys_at_its_next_start():
+    source, target = cluster = Cluster(2, version="8.0", config={"appendonly": "yes"}).start()
+    cluster.create_small(cluster[:], [])
+    key = "{" + tag_of(0) + "}"
+    source.call("HSET", key, "field", "value")
+    target.call("ACL", "SETUSER", "default", "-restore")
+    check("user default" in wait_ended(source, migrate(source, target, (0, 0)), "failed")["message"], "the reason is given")
+    target.call("ACL", "SETUSER", "default", "+@write", "-keys")
+    wait_ended(source, migrate(source, target, (0, 0)))
+    equal(wait_until(lambda: target.call("HGET", key, "field"), "the target serves the key"), "value", "the value")
 
 
 if __name__ == "__main__":

@@ -14,9 +14,12 @@ namespace {
 Digest digest_of(const Entries& entries) {
   std::uint64_t sum = 0;
   for (const auto& [name, entry] : entries)
-    sum += hash64(name_text(name), entry.version.number ^ entry.version.author.hash());
+    sum += hash64((entry.is_managed ? "" : "unset ") + name_text(name),
+                  entry.version.number ^ entry.version.author.hash());
   return entries.empty() ? 0 : sum % largest_counter + 1;
 }
+
+std::pair<Version, bool> rank_of(const Entry& entry) { return {entry.version, entry.is_managed}; }
 
 std::size_t size_of(const Entry& entry) { return entry.value ? entry.value->size() : 0; }
 
@@ -29,7 +32,9 @@ const Entry* Document::managed(const Name& name) const {
 
 std::set<Version> Document::versions() const {
   std::set<Version> all;
-  for (const auto& [name, entry] : entries_) all.insert(entry.version);
+  for (const auto& [name, entry] : entries_) {
+    if (entry.is_managed) all.insert(entry.version);
+  }
   return all;
 }
 
@@ -37,7 +42,7 @@ bool Document::merge(const Entries& others, std::uint64_t their_origin) {
   bool has_changed = false;
   for (const auto& [name, entry] : others) {
     const auto own = entries_.find(name);
-    if (own != entries_.end() && own->second.version >= entry.version) continue;
+    if (own != entries_.end() && rank_of(own->second) >= rank_of(entry)) continue;
     entries_[name] = entry;
     promised = std::max(promised, entry.version);
     has_changed = true;
@@ -46,6 +51,15 @@ bool Document::merge(const Entries& others, std::uint64_t their_origin) {
   origin = origin == 0 ? their_origin : std::min(origin, their_origin);
   digest_ = digest_of(entries_);
   return true;
+}
+
+// As after UNSET, a user keeps its last rules for servers that have yet to learn them.
+void Document::suspend() {
+  for (auto& [name, entry] : entries_) {
+    entry.is_managed = false;
+    if (name.kind != Kind::user) entry.value.reset();
+  }
+  digest_ = digest_of(entries_);
 }
 
 std::string Document::why_too_large_with(const Entries& changes) const {

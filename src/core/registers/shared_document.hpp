@@ -52,9 +52,12 @@ class Document {
   const Entries& entries() const { return entries_; }
   Digest digest() const { return digest_; }
   const Entry* managed(const Name& name) const;  // It is null if the entry is missing or no longer managed.
-  std::set<Version> versions() const;
+  std::set<Version> versions() const;            // of the managed entries
 
   bool merge(const Entries& others, std::uint64_t their_origin);  // Returns true if an entry has changed.
+  // Stops managing everything, because the values may be out of date. The versions stay, so older entries of other copies still
+  // lose. A copy that manages the same version wins.
+  void suspend();
   std::string why_too_large_with(const Entries& changes) const;
 
  private:

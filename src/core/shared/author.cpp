@@ -90,13 +90,17 @@ void Author::step_prepare() {
   const auto counted = static_cast<std::size_t>(std::ranges::count_if(
       attempt.promises, [&](const auto& promise) { return store_.includes(promise.second); }));
   if (counted < attempt.promises.size() && !clock_.due(attempt.promises_due)) return;
-  if (is_majority(counted)) return commit();
+  const bool all_have_checked = attempt.poll.silent().empty();
+  if (is_majority(counted) && (all_have_checked || attempt.change.is_forced)) return commit();
   const auto members = view_.members().size();
   const auto details = problems_text();
+  const auto reason =
+      is_majority(counted)
+          ? "a server that is up has not checked the change in time, so try again or use SWIM.ALL FORCE"
+          : "a change needs " + std::to_string(members / 2 + 1) + " of the " + std::to_string(members) +
+                " members, and only " + std::to_string(counted) + " could take part";
   release();
-  finish(unchanged("a change needs " + std::to_string(members / 2 + 1) + " of the " +
-                   std::to_string(members) + " members, and only " + std::to_string(counted) +
-                   " could take part" + (details.empty() ? "" : "; " + details)));
+  finish(unchanged(reason + (details.empty() ? "" : "; " + details)));
 }
 
 void Author::commit() {

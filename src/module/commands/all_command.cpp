@@ -35,7 +35,8 @@ core::Reply help() {
   OwnedWords lines{"SWIM.ALL manages settings, users and functions on all servers. Its forms are:"};
   for (const Form& form : forms) lines.push_back(std::string("  ") + form.help);
   lines.emplace_back(
-      "FORCE before a change skips the checks of maxmemory, of the replicas' login and of the default user.");
+      "FORCE before a change skips the checks that protect data and logins, and does not wait for busy "
+      "servers.");
   core::Reply::Array array;
   for (auto& line : lines) array.push_back({core::Reply::Simple{std::move(line)}});
   return {std::move(array)};
@@ -122,13 +123,13 @@ void answer_all(const CommandContext& context, Ctx* ctx, const std::vector<Strin
 }
 
 void answer_acl_load(const CommandContext& context, Ctx* ctx, const std::vector<String*>&, bool) {
-  constexpr int first_that_survives =
-      0x00080100;  // Valkey 8.0.1 frees the running client if the file lacks the user who loads it.
+  // Valkey 8.0.1 and 8.1.1 free the running client if the file lacks the user who loads it.
+  constexpr int first_that_survives = 0x00090000;
   const Api& api = context.api;
   const auto user = user_of(context, ctx);
   if (api.GetServerVersion() < first_that_survives && user != "default" && context.shared.manages_user(user))
     return void(
-        api.ReplyWithError(ctx, "ERR on Valkey 8.0, a user who is managed by SWIM.ALL cannot run ACL LOAD"));
+        api.ReplyWithError(ctx, "ERR on Valkey 8, a user who is managed by SWIM.ALL cannot run ACL LOAD"));
   const auto reply = OwnValues(context.api, context.ctx).run({"ACL", "LOAD"});
   if (core::reply_error(reply).empty()) context.shared.apply_all_users();
   send_reply(context.api, ctx, reply);

@@ -61,7 +61,8 @@ Applier::Due Applier::due_entries(const Document& document, Kind kind) {
     const auto& [name, entry] = one;
     if (name.kind != kind || is_exempt(name)) continue;
     const auto known = applied_.find(name);
-    const bool is_news = known == applied_.end() || known->second.version != entry.version;
+    const bool is_news = known == applied_.end() || known->second.version != entry.version ||
+                         (entry.is_managed && !known->second.is_managed);
     const bool is_last_rules = kind == Kind::user && is_news && known != applied_.end() &&
                                known->second.is_managed &&
                                known->second.wanted != hash64(entry.value.value_or(""));

@@ -12,6 +12,12 @@
 
 namespace vswim::module {
 
+std::string write_document(const std::string& path, std::string_view bytes) {
+  const bool is_saved =
+      runtime::replace_file(path, bytes, runtime::Lasts::power_loss, runtime::Readers::owner);
+  return is_saved ? "" : std::generic_category().message(errno);
+}
+
 // The thread keeps this alive, so that nobody has to wait for a slow disk when the process ends.
 struct DocumentFile::Shared {
   std::function<void()> on_written;
@@ -45,9 +51,7 @@ void DocumentFile::write(const core::shared::Document& document, std::uint64_t r
   shared_->is_busy = true;
   runtime::start_quiet_thread("swim-shared", [shared = shared_, path = path_, bytes = encode_file(document),
                                               revision] {
-    const bool is_saved =
-        runtime::replace_file(path, bytes, runtime::Lasts::power_loss, runtime::Readers::owner);
-    auto error = is_saved ? "" : std::generic_category().message(errno);
+    auto error = write_document(path, bytes);
     {
       const std::lock_guard finished(shared->mutex);
       shared->outcome = {revision, std::move(error)};

@@ -10,6 +10,9 @@
 
 namespace vswim::module {
 
+// Returns when the bytes are on disk, or the reason for a failure.
+std::string write_document(const std::string& path, std::string_view bytes);
+
 class DocumentFile {
  public:
   struct Outcome {

@@ -2,9 +2,11 @@
 
 #include <sys/resource.h>
 
+#include "base/joined.hpp"
 #include "base/text.hpp"
 #include "module/config/replication_login.hpp"
 #include "module/server_api/info_number.hpp"
+#include "module/server_api/skipped_writes.hpp"
 #include "module/server_api/users.hpp"
 #include "module/shared/setting_names.hpp"
 
@@ -12,7 +14,6 @@ namespace vswim::module {
 
 namespace {
 
-using core::shared::Document;
 using core::shared::Entries;
 using core::shared::Kind;
 
@@ -75,17 +76,18 @@ bool breaks_replication(const OwnValues& values, const Settings& settings, const
          fails(after, TrialUser::name);
 }
 
-// Before 9.1, a server checks the transactions in its append-only file against the rights of the default user, and skips the rest.
-bool breaks_loading(const OwnValues& values, const Entries& entries) {
-  constexpr int first_unaffected = 0x00090100;
+std::string objection_to_default_user(const OwnValues& values, const Entries& entries) {
   const auto found = entries.find({Kind::user, "default"});
-  if (found == entries.end() || values.api.GetServerVersion() >= first_unaffected ||
-      values.setting("appendonly") != "yes")
-    return false;
+  if (found == entries.end()) return "";
   const TrialUser trial(values);
-  trial.set(found->second.value.value_or(""), {"on"});
-  return !may_run(values.api, TrialUser::name, {values.api.names.of("set"), "any key", "value"})
-              .value_or(true);
+  trial.set(found->second.value.value_or(""));
+  const auto before = writes_skipped_at_start(values.api, values.ctx, "default");
+  auto skipped = writes_skipped_at_start(values.api, values.ctx, TrialUser::name);
+  std::erase_if(skipped, [&](const std::string& command) { return before.contains(command); });
+  if (skipped.empty()) return "";
+  return "when this release of Valkey loads its append-only file, it skips writes that the user default may "
+         "not make (" +
+         joined_briefly(skipped, 3, ", ") + "). Switch that user off, and let it keep its rights";
 }
 
 // What is no longer managed comes from each server's own files again after its next restart.
@@ -123,16 +125,10 @@ std::string objection_to_clients(const OwnValues& values, const Entries& entries
   return "maxclients is too high for its limit of " + std::to_string(limit.rlim_max) + " open files";
 }
 
-// The author has tried a library beside the managed ones. Loading takes time, so it is tried here only beside other libraries.
-std::string objection_to_libraries(const OwnValues& values, const Document& document,
-                                   const Entries& entries) {
+// The author may have other libraries or another release of Valkey.
+std::string objection_to_libraries(const OwnValues& values, const Entries& entries) {
   if (entries.empty() || entries.rbegin()->first.kind != Kind::library) return "";
   const auto present = values.libraries();
-  const auto is_unmanaged = [&](const auto& library) {
-    const core::shared::Name name{Kind::library, library.first};
-    return document.managed(name) == nullptr && !entries.contains(name);
-  };
-  if (std::ranges::none_of(present, is_unmanaged)) return "";
   for (const auto& [name, entry] : entries) {
     if (name.kind != Kind::library || !entry.value) continue;
     const auto reply = values.try_library(*entry.value, present);
@@ -144,9 +140,9 @@ std::string objection_to_libraries(const OwnValues& values, const Document& docu
 
 }  // namespace
 
-std::string objection_to(const OwnValues& values, const Settings& settings, const Document& document,
-                         const Entries& all_entries, bool is_forced) {
-  Entries entries;
+std::string objection_to(const OwnValues& values, const Settings& settings, const Entries& all_entries,
+                         bool is_forced) {
+  Entries entries, unset_users;
   OwnedWords pairs;
   for (const auto& [name, entry] : all_entries) {
     if (name.kind == Kind::setting && is_listed(name.text, settings.own.local_settings)) continue;
@@ -154,24 +150,27 @@ std::string objection_to(const OwnValues& values, const Settings& settings, cons
     if (!entry.is_managed && !is_forced && is_part_of_login(values, name))
       return "after a restart, the replicas' login would depend on " + name_text(name) +
              " in the configuration files. If those are up to date, use SWIM.ALL FORCE UNSET";
+    // The files may lack a user who is no longer managed, except for the default user.
+    if (!entry.is_managed && !is_forced && name.kind == Kind::user && name.text != "default")
+      unset_users[name] = {};
     if (!entry.is_managed) continue;
     entries.emplace(name, entry);
     if (name.kind == Kind::setting) pairs.insert(pairs.end(), {name.text, entry.value.value_or("")});
   }
+  if (!objection_to_users(values, unset_users).empty())
+    return "after a restart, an administrator would be left only if the configuration files have one. If "
+           "they do, use SWIM.ALL FORCE UNSET";
   auto reason = pairs.empty() ? "" : values.why_invalid(pairs);
   if (reason.empty()) reason = objection_to_clients(values, entries);
-  if (reason.empty()) reason = objection_to_libraries(values, document, entries);
+  if (reason.empty()) reason = objection_to_libraries(values, entries);
   if (reason.empty()) reason = objection_to_users(values, entries);
   if (!reason.empty() || is_forced) return reason;
   if (!settings.own.ignore_managed_users && breaks_replication(values, settings, entries))
     return "replicas could no longer log in with their primaryuser and primaryauth. Add the new password "
            "first, then set "
            "primaryauth, and then remove the old password; or set requirepass and primaryauth in one command";
-  if (breaks_loading(values, entries))
-    return "if the user default may not write, this release of Valkey loses the transactions in its "
-           "append-only file at the next "
-           "start. Switch the user off, and let it keep its rights";
-  return objection_to_memory(values, entries);
+  reason = objection_to_default_user(values, entries);
+  return reason.empty() ? objection_to_memory(values, entries) : reason;
 }
 
 }  // namespace vswim::module

@@ -8,7 +8,6 @@ namespace vswim::module {
 
 // Returns an empty text if nothing speaks against them. `is_forced` skips the checks of memory and replication.
 std::string objection_to(const OwnValues& values, const Settings& settings,
-                         const core::shared::Document& document, const core::shared::Entries& entries,
-                         bool is_forced);
+                         const core::shared::Entries& entries, bool is_forced);
 
 }  // namespace vswim::module

@@ -3,6 +3,7 @@
 #include "base/joined.hpp"
 #include "base/text.hpp"
 #include "module/replication/own_server.hpp"
+#include "module/server_api/users.hpp"
 
 namespace vswim::module {
 
@@ -112,17 +113,6 @@ core::Reply OwnValues::try_library(const std::string& code, const Values& before
   return reply;
 }
 
-std::string TrialUser::rules() const {
-  const Api& api = values_.api;
-  Strings words(api);
-  words.add(name);
-  User* user = api.GetModuleUserFromUserName(words.data()[0]);
-  if (user == nullptr) return "";
-  String* text = api.GetModuleUserACLString(user);
-  auto result = portable_rules(api.text(text));
-  api.FreeString(nullptr, text);
-  api.FreeModuleUser(user);
-  return result;
-}
+std::string TrialUser::rules() const { return portable_rules(rule_text_of(values_.api, name)); }
 
 }  // namespace vswim::module

@@ -1,8 +1,8 @@
 #include "module/shared/shared_host.hpp"
 
 #include <chrono>
-#include <cstdio>
 
+#include "core/messages/shared_messages.hpp"
 #include "module/shared/objections.hpp"
 #include "module/shared/resolver.hpp"
 #include "module/shared/survey.hpp"
@@ -22,32 +22,41 @@ SharedHost::SharedHost(const Api& api, Ctx* ctx, const Log& log, const Settings&
       applier_(values_, settings.own, log),
       file_(hooks_.wake) {}
 
-// The older release has ignored the file, so its passwords may have been changed since.
-void SharedHost::set_aside(const std::string& path) {
-  const auto backup = path + ".before-rollback";
-  if (std::rename(path.c_str(), backup.c_str()) == 0)
-    log_.warning(
-        "a release without SWIM.ALL has run here, so the managed settings, users and functions may be out of "
-        "date. "
-        "This server uses its own files, and what the other servers still manage. The old values are in " +
-        backup);
+// The server may have run without the file for a long time, and its passwords may have been changed by other means.
+bool SharedHost::suspend(core::shared::Document& document, const std::string& path,
+                         std::string& error) const {
+  const auto is_managed = [](const auto& entry) { return entry.second.is_managed; };
+  if (std::ranges::none_of(document.entries(), is_managed)) return true;
+  const auto backup = path + ".old";
+  error = write_document(backup, encode_file(document));
+  document.suspend();
+  if (error.empty()) error = write_document(path, encode_file(document));
+  if (!error.empty()) {
+    error = path + " cannot be updated: " + error;
+    return false;
+  }
+  log_.warning(
+      "the settings, users and functions from SWIM.ALL may be out of date, because the state file is new or "
+      "an older "
+      "release has run here. This server uses its own files, and what the others still manage. The old "
+      "values are in " +
+      backup);
+  return true;
 }
 
 // After CONFIG SET dir, the state file in the new folder is a link to the real one.
-bool SharedHost::open(const std::filesystem::path& state_file, bool follows_older_release,
-                      std::string& error) {
+bool SharedHost::open(const std::filesystem::path& state_file, bool kept_shared_file, std::string& error) {
   std::error_code unresolved;
   const auto real = std::filesystem::canonical(state_file, unresolved);
   const auto path = (unresolved ? state_file : real).string() + ".shared";
-  if (follows_older_release) set_aside(path);
   auto document = file_.open(path, error);
-  if (!document) return false;
+  if (!document || (!kept_shared_file && !suspend(*document, path, error))) return false;
   core::shared::Server server;
   server.resolve = [this](const OwnedWords& command, const auto& current) {
     return resolve_command(values_, command, current);
   };
   server.check = [this](const auto& entries, bool is_forced) {
-    return objection_to(values_, settings_, core_.shared_document(), entries, is_forced);
+    return objection_to(values_, settings_, entries, is_forced);
   };
   server.survey = [this](std::uint64_t salt) { return survey_of(values_, settings_.own, applier_, salt); };
   server.fingerprints = [this] {

@@ -18,7 +18,7 @@ class SharedHost {
   SharedHost(const Api& api, Ctx* ctx, const Log& log, const Settings& settings, core::Core& core,
              Hooks hooks);
 
-  bool open(const std::filesystem::path& state_file, bool follows_older_release, std::string& error);
+  bool open(const std::filesystem::path& state_file, bool kept_shared_file, std::string& error);
   // The server has read its own settings and users by then, and has accepted no client. Some settings decide how data is loaded.
   void before_first_load();
   void apply_all_users();  // ACL LOAD has replaced them.
@@ -38,7 +38,7 @@ class SharedHost {
     std::uint64_t value = 0;
     Instant valid_until = Instant::long_ago();
   };
-  void set_aside(const std::string& path);
+  bool suspend(core::shared::Document& document, const std::string& path, std::string& error) const;
   std::uint64_t fingerprint(core::shared::Kind kind);
   Applier::Libraries library_mode(Instant now) const;
   std::uint64_t late_before_ms() const;

@@ -104,6 +104,7 @@ def restore(program: str, arguments: list[str]) -> int:
         contents = inspect(reader, options.folder, manifest, progress)
         with contextlib.ExitStack() as connections:
             target = Target(directory, connections)
+            contents.give_way_to(target.primaries[0].managed_libraries(), progress)
             check_target(target, manifest, contents, options.replace)
             has_written = True
             for primary in target.primaries:

@@ -34,6 +34,13 @@ class Contents:
                 progress.say(f"warning: the function library '{library.name}' of {shard.server} is left out, because it "
                              f"conflicts with the library '{rivals[0].name}' of another shard")
 
+    def give_way_to(self, managed: list[Library], progress: Progress) -> None:
+        for own in managed:
+            for library in [library for library in self.libraries if library != own and library.overlaps(own)]:
+                self.libraries.remove(library)
+                progress.say(f"warning: the function library '{library.name}' is left out, because it conflicts with the library "
+                             f"'{own.name}', which SWIM.ALL manages")
+
 
 def inspect(program: Program, folder: pathlib.Path, manifest: Manifest, progress: Progress) -> Contents:
     """Loads every shard once, which shows that it can be loaded."""

@@ -92,6 +92,15 @@ class Primary:
         with naming(self.address), Connection(self.address, self._access, TIMEOUT_S, binary=True) as connection:
             return read_libraries(connection)
 
+    def managed_libraries(self) -> list[Library]:
+        """The server puts these back after a restore."""
+        with self._in_use():
+            try:
+                listing = self._connection.ask("SWIM.ALL", "LIST")
+            except ErrorReply:  # The release is older, or the user may not ask.
+                return []
+        return [own for own in self.libraries() if any(line.startswith(f"library {own.name}:") for line in listing)]
+
     def size_limits(self) -> dict[str, int]:
         with self._in_use():
             try:

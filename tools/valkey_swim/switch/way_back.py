@@ -7,6 +7,8 @@ from .deployment import Deployment, Kind, Server, list_addresses
 from .preflight import SPLIT_PUBSUB
 
 NODE_TIMEOUT_MS = 600_000  # The primaries do not answer on the native cluster bus, and must not count as failed meanwhile.
+MANAGED_VALUES = ("Settings and users from SWIM.ALL are not in the servers' own files. If you have used it, first run CONFIG REWRITE "
+                  "on every server, and ACL SAVE if they have an ACL file.")
 
 
 def advise_back(deployment: Deployment, program: str) -> Advice:
@@ -69,7 +71,7 @@ def step_before_handing_back(deployment: Deployment, program: str) -> str | None
     if replicas := [server for server in deployment.of_kind(Kind.MEMBER) if not server.is_primary]:
         how = how_to_start_natively(replicas[0], deployment, program)
         note = "" if replicas[0].standalone else f"\nnote: {SPLIT_PUBSUB}"
-        return f"restart a replica without the module: {replicas[0].address}\n{how}{note}"
+        return f"restart a replica without the module: {replicas[0].address}\n{how}{note}\nnote: {MANAGED_VALUES}"
     serving = deployment.serving()
     if idle := [server for server in deployment.of_kind(Kind.MEMBER, Kind.ARBITER) if server not in serving]:
         return f"shut down the arbiters one by one, and start a Sentinel on each sentinel port: {list_addresses(idle)}"
