@@ -1,4 +1,5 @@
-"""SWIM.ALL during a run of the lifecycle fuzzer. An administrator keeps adding and revoking passwords, and renews a library."""
+"""SWIM.ALL during a run of the lifecycle fuzzer. An administrator keeps adding and revoking passwords, and renews a library.
+It also promotes and demotes a deputy, who tries to get its rights back at every server."""
 import contextlib
 import itertools
 import random
@@ -12,8 +13,10 @@ LIBRARY = "#!lua name=fuzzed\nserver.register_function('number', function() retu
 CONVERGENCE_LIMIT_S = 40
 
 
-def stands(server, *command):
-    with contextlib.suppress(OSError), contextlib.closing(server.connect(timeout_s=5)) as client:
+def stands(server, *command, user=None):
+    with contextlib.suppress(OSError, RespError), contextlib.closing(server.connect(timeout_s=5)) as client:
+        if user:
+            client.call("AUTH", user, "secret")
         reply = client.ask("SWIM.ALL", *command)
         return reply == "OK" or str(reply).startswith("PARTIAL")
 
@@ -28,6 +31,7 @@ class Administrator(threading.Thread):
         super().__init__(daemon=True)
         self.operator, self.stopping = operator, threading.Event()
         self.valid, self.revoked = [], []  # A password whose change had an unknown outcome is in neither.
+        self.is_demoted, self.accepted_deputy = False, []
 
     def change(self, *command):
         return stands(random.choice(self.operator.servers), *command)
@@ -41,6 +45,18 @@ class Administrator(threading.Thread):
             if len(self.valid) > 1 and self.change("ACL", "SETUSER", "fuzzed", f"<{(old := self.valid.pop(0))}"):
                 self.revoked.append(old)
             self.change("FUNCTION", "LOAD", "REPLACE", LIBRARY.format(number))
+            self.try_deputy()
+
+    def try_deputy(self):
+        if not self.is_demoted or random.random() < 0.1:
+            self.change("ACL", "SETUSER", "deputy", "on", ">secret", "+@all")
+            self.stopping.wait(random.random())
+            self.is_demoted = self.change("ACL", "SETUSER", "deputy", "-@admin")
+        for server in self.operator.servers[:] if self.is_demoted else ():
+            if stands(server, "ACL", "SETUSER", "deputy", "+@all", user="deputy"):
+                self.accepted_deputy.append(server)
+                self.is_demoted = False
+                return
 
     def stop(self):
         self.stopping.set()
@@ -60,3 +76,4 @@ class Administrator(threading.Thread):
         elif not self.operator.lost_a_disk:
             wrong = [one for one in self.valid + self.revoked if bool(logs_in(members[0], one)) != (one in self.valid)]
             yield from (Finding("change_undone", f"password {one} of {self.valid=}, {self.revoked=}", []) for one in wrong)
+            yield from (Finding("change_undone", f"{one} let a demoted user promote itself", []) for one in self.accepted_deputy)
