@@ -468,7 +468,7 @@ def test_an_upgrade_after_a_rollback_does_not_bring_old_passwords_back():
 def test_a_follower_loads_from_disk_whatever_is_managed():
     source = source_cluster(1)
     standby = standby_of(source, 2, SECRET)
-    follower = wait_until(lambda: next((one for one in standby if any(follows(other, one) for other in standby)), None), "it leads")
+    (follower,) = wait_until(lambda: [one for one in standby if any(follows(other, one) for other in standby)], "one leads")
     wait_until(lambda: follower.call("SWIM.ALL", "CONFIG", "SET", "repl-diskless-load", "swapdb"), "the setting is changed")
     wait_until(lambda: setting(follower, "repl-diskless-load") == "disabled", "the follower overrides it")
     wait_until(lambda: command_takeover(follower) == "OK", "the takeover")

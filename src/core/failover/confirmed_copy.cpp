@@ -51,8 +51,9 @@ bool ConfirmedCopy::is_complete() const {
          (was_saved && engine_.loaded.known() && copy_.belongs_to_shard() && is_listed(local_));
 }
 
-// A shard that went on empty has given up its earlier writes, and its primary confirms no key before the log says that this is
-// over. Only the deletions in that primary's file still count. An older release neither waits for the log nor updates it.
+// A shard that went on empty has given up its earlier writes, and its primary confirms no key until the log says that it has data
+// again. If that primary had loaded an empty file, an older copy would still undo confirmed deletions. A primary of an older
+// release does not keep to this rule.
 bool ConfirmedCopy::list_protects_nothing() const {
   const auto& file = log_.went_on_empty();
   return file && log_.primaryship() && (!file->known() || supersedes(copy_.version(), *file)) &&

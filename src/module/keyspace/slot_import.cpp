@@ -56,8 +56,8 @@ std::vector<SlotImport::Answer> SlotImport::step(Ctx* ctx, Instant now, const co
     if (answer.error.empty() && writes_skipped_at_start(api_, ctx, "default").contains("restore"))
       answer.error =
           "the target would lose the keys at its next start, because this release of Valkey loads its "
-          "append-only "
-          "file with the rights of the user default. Give that user ~* and +@write; it may stay off";
+          "append-only file with the rights of the user default. Give that user ~* and +@write; it may "
+          "stay off";
   } else {
     const auto& keys = std::get<core::ImportKeys>(waiting_.front());
     answer.transfer = keys.transfer;

@@ -36,10 +36,9 @@ bool SharedHost::suspend(core::shared::Document& document, const std::string& pa
     return false;
   }
   log_.warning(
-      "the settings, users and functions from SWIM.ALL may be out of date, because the state file is new or "
-      "an older "
-      "release has run here. This server uses its own files, and what the others still manage. The old "
-      "values are in " +
+      "the settings, users and functions from SWIM.ALL may be out of date, because the state file is new "
+      "or an older release has run here. This server uses its own files, and what the others still manage. "
+      "The old values are in " +
       backup);
   return true;
 }

@@ -7,8 +7,8 @@ from .deployment import Deployment, Kind, Server, list_addresses
 from .preflight import SPLIT_PUBSUB
 
 NODE_TIMEOUT_MS = 600_000  # The primaries do not answer on the native cluster bus, and must not count as failed meanwhile.
-MANAGED_VALUES = ("Settings and users from SWIM.ALL are not in the servers' own files. If you have used it, first run CONFIG REWRITE "
-                  "on every server, and ACL SAVE if they have an ACL file.")
+MANAGED_VALUES = ("Settings and users from SWIM.ALL are not in the servers' own files. If you have used it, first run "
+                  "CONFIG REWRITE on every server, and ACL SAVE if they have an ACL file.")
 
 
 def advise_back(deployment: Deployment, program: str) -> Advice:
