@@ -24,10 +24,10 @@ from expect import say  # noqa: E402
 from images import build_images  # noqa: E402
 from machine import booted, obstacle  # noqa: E402
 from pods import restricted_namespace  # noqa: E402
-from units import configured_units  # noqa: E402
+from units import SIDECAR, configured_units  # noqa: E402
 from writing import writing  # noqa: E402
 
-PLATFORMS = ("systemd", "compose", "kubernetes-cluster", "kubernetes-set")
+PLATFORMS = ("systemd", "systemd-sidecar", "compose", "kubernetes-cluster", "kubernetes-set")
 BALLAST_PER_SHARD = 620  # With the replication backlog, these keys fill about 80 % of the pods' maxmemory.
 SLOW_SYNCS = {"extraConfig": "rdb-key-save-delay 5000"}
 # With one replica, a shard would refuse confirmed writes until the server is back, and that wait would hide the failover.
@@ -46,17 +46,19 @@ def pauses(writers: Any, fault: Callable[[], object], recover: Callable[[], obje
     return {"median": statistics.median(found), "all": found}
 
 
-def on_systemd(machine: Any, rounds: int) -> Results:
-    with configured_units(machine, 6, "swim.shards 3", ONE_REPLICA) as units:
+def on_systemd(machine: Any, rounds: int, has_sidecar: bool) -> Results:
+    with configured_units(machine, 6, "swim.shards 3", ONE_REPLICA, SIDECAR if has_sidecar else "") as units:
         def whole() -> None:
             units.wait_whole(3, 1)
 
+        if has_sidecar:
+            units.start_sidecar()
         units.start()
         whole()
         with writing(machine, *units.seeds) as writers:
             return {
                 "process killed": pauses(writers, lambda: units.kill_process(units.primary()), whole, rounds),
-                "unit killed": pauses(writers, lambda: units.kill_unit(units.primary()), whole, rounds),
+                "unit killed": pauses(writers, lambda: units.kill_container(units.primary()), whole, rounds),
                 "rolling restart": pauses(writers, units.restart_all, whole),
             }
 
@@ -116,7 +118,9 @@ def on_kubernetes(machine: Any, rounds: int, mode: str) -> Results:
 def measure(machine: Any, platform: str, rounds: int) -> Results:
     if platform.startswith("kubernetes"):
         return on_kubernetes(machine, rounds, platform.partition("-")[2])
-    return (on_systemd if platform == "systemd" else on_compose)(machine, rounds)
+    if platform.startswith("systemd"):
+        return on_systemd(machine, rounds, platform.endswith("sidecar"))
+    return on_compose(machine, rounds)
 
 
 def main() -> None:

@@ -2,7 +2,7 @@
 import re
 
 from expect import ROOT, check, equal, wait_until
-from units import configured_units
+from units import SIDECAR, configured_units
 from writing import writing
 
 SCRIPT = "/usr/local/bin/on-failover"
@@ -14,13 +14,26 @@ def test_kills_and_restarts(machine):
         units.start()
         units.wait_whole(3, 1)
         with writing(machine, *units.seeds) as writers:
-            for fault in (units.kill_process, units.kill_unit):
+            for fault in (units.kill_process, units.kill_container):
                 fault(units.primary())
                 units.wait_whole(3, 1)
                 writers.survive(fault.__name__)
             units.restart_all()
             units.wait_whole(3, 1)
             writers.survive("a rolling restart")
+
+
+def test_the_keeper_in_its_own_unit(machine):
+    with configured_units(machine, 6, "swim.shards 3", SIDECAR) as units:
+        units.start_sidecar()
+        units.start()
+        units.wait_whole(3, 1)
+        with writing(machine, *units.seeds) as writers:
+            for _ in range(2):
+                units.kill_primary_beside_its_sidecar()
+                units.wait_whole(3, 1)
+                writers.survive("a killed unit")
+                machine.run("systemctl restart valkey-swim-keeper")
 
 
 def test_reconfig_script(machine):

@@ -5,6 +5,7 @@ from deployment import LIMIT_S, Deployment
 from expect import wait_until
 
 FIRST_PORT = 7000
+SIDECAR = "swim.sidecar /run/valkey-swim/keeper.sock"
 
 
 class Units(Deployment):
@@ -30,6 +31,15 @@ class Units(Deployment):
     def status_script(self):
         return f"valkey-cli -p {FIRST_PORT} SWIM.STATUS JSON"
 
+    def info_script(self, port):
+        return f"valkey-cli -p {port} INFO swim"
+
+    def keeper_log(self, _port):
+        return self.machine.run("journalctl --unit valkey-swim-keeper")
+
+    def start_sidecar(self):
+        self.machine.run("systemctl daemon-reload; systemctl enable --now valkey-swim-keeper")
+
     def pid(self, port):
         return self.machine.run(f"systemctl show --value --property MainPID valkey-server@{port}")
 
@@ -39,13 +49,15 @@ class Units(Deployment):
     def wait_for_another(self, port, pid):
         wait_until(lambda: self.pid(port) not in (pid, "0"), f"systemd restarts {port}", LIMIT_S, 0.5)
         self.wait_ready(port)
+        self.machine.run(f"systemctl reset-failed valkey-server@{port}")  # systemd allows only five starts within 10 s.
 
     def kill_process(self, port):
         pid = self.pid(port)
         self.machine.run(f"kill -KILL {pid}")
         self.wait_for_another(port, pid)
 
-    def kill_unit(self, port):
+    def kill_container(self, port):
+        """Kills the whole unit."""
         pid = self.pid(port)
         self.kill_cgroups_of(pid)
         self.wait_for_another(port, pid)
@@ -66,4 +78,5 @@ def configured_units(machine, count, *settings):
         yield units
     finally:
         print(machine.run(f"systemctl stop {units.names}; tail -n 25 /var/log/valkey/*.log"))
+        machine.run("systemctl disable --now valkey-swim-keeper")
         machine.run("rm -rf /var/lib/valkey/* /var/log/valkey/* /etc/systemd/system/valkey-server@.service.d")
