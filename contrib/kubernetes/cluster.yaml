@@ -149,7 +149,14 @@ spec:
           # A rollout waits until this pod could take over from its primary. There is no liveness probe: a server that hangs
           # is replaced by its replica, and one that loads its data must not be killed.
           readinessProbe:
-            exec: {command: [valkey-cli, -e, SWIM.READY]}
+            exec:
+              # These pods start together, so one that is alone or has no quorum must stop the rollout too.
+              command:
+                - sh
+                - -ec
+                - |
+                  valkey-cli -e SWIM.READY
+                  if valkey-cli CLUSTER INFO | grep -w -e cluster_known_nodes:1 -e swim_shard_majority:no; then exit 1; fi
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:

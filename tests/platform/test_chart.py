@@ -1,4 +1,5 @@
 """The Helm chart on real Kubernetes, under writers whose writes are confirmed. bench/platforms.py measures the pauses."""
+import json
 import shlex
 
 from control_plane import NODE, ZONE
@@ -83,3 +84,21 @@ def test_own_secret_and_disruption_budget(pods):
     for change in ("mode=cluster", "auth.enabled=false", "persistence.enabled=false"):
         refusal = pods.machine.attempt(f"helm -n {pods.namespace} upgrade valkey {CHART} --reuse-values --set {change}").stderr
         check("An upgrade cannot change" in refusal, f"{change} is refused: {refusal}")
+
+
+def test_a_pod_that_cannot_join_stops_the_rollout_and_a_rollback_keeps_the_secret(pods):
+    pods.install({"mode": "set", "persistence": {"enabled": False}, "metrics": {"enabled": False}})
+    pods.wait_whole(1, 2)
+    pods.call(pods.primary(), "SET key value")
+    before, rotated = pods.identities(), pods.secret("cluster-secret") + "\n" + "7" * 64
+    pods.kubectl(f"patch secret valkey-secret -p {shlex.quote(json.dumps({'stringData': {'cluster-secret': rotated}}))}")
+    upgrade = f"helm -n {pods.namespace} upgrade valkey {CHART} --reuse-values --set 'extraConfig=bind 127.0.0.1'"
+    check(not pods.machine.succeeds(f"{upgrade} --wait --timeout 60s"), "the upgrade fails")
+    equal([pod for pod, now in pods.identities().items() if now != before[pod]], ["valkey-2"], "the pods that were replaced")
+    pods.helm("rollback valkey")
+    pods.kubectl("delete pod valkey-2")
+    pods.wait_ready()
+    pods.wait_whole(1, 2)
+    equal((pods.call(pods.primary(), "GET key"), pods.secret("cluster-secret")), ("value", rotated), "the key and the secret")
+    pods.upgrade(USERS)
+    check(pods.secret("password-app") and pods.secret("cluster-secret") == rotated, "a new user only adds its password")

@@ -86,7 +86,15 @@ spec:
           # There is no liveness probe: a replica takes over from a server that hangs, and one that loads data must not be killed.
           readinessProbe:
             exec:
-              command: {{ printf "%s -e SWIM.READY" $cli | splitList " " | toJson }}
+              # SWIM.READY stops waiting for absent servers after 20 s, to allow an ordered start. These pods start together, so
+              # one that is alone or has no quorum is misconfigured or cut off, and must stop the rollout.
+              command:
+                - sh
+                - -ec
+                - |
+                  {{ $cli }} -e SWIM.READY
+                  if {{ $cli }} {{ eq .Values.mode "set" | ternary "SWIM.CLUSTER" "CLUSTER" }} INFO |
+                    grep -w -e cluster_known_nodes:1 -e swim_shard_majority:no; then exit 1; fi
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:
