@@ -245,5 +245,14 @@ def test_servers_that_were_removed_without_draining_restore_everything_when_they
     check_served(cluster, keys, 3)
 
 
+def test_a_lost_spare_does_not_matter_if_the_number_of_shards_stays():
+    cluster = pods(5, 4, 2)
+    spare = cluster[4].start()
+    wait_until(lambda: all(spare.id() in server.nodes() for server in cluster), "the spare has joined")
+    spare.kill()
+    scale(cluster[0], "--shards", 2)
+    check("does not answer" in scale(cluster[0], "--shards", 1, "--patience", 3, code=1), "it matters for another number")
+
+
 if __name__ == "__main__":
     main()

@@ -75,9 +75,14 @@ class Scaling:
     def run(self, patience_s: float) -> Plan:
         """It gives up when the cluster has had no new shape for that long."""
         shapes, said, deadline, has_saved = set(), "", time.monotonic() + patience_s, False
+        changes_shards = False
         while True:
             try:
                 survey = take_survey(self._directory)
+                changes_shards |= self._shards != len(survey.shards)
+                # If the number of shards stays, lost spares do not matter. They may be pods that a rollback has removed.
+                if not changes_shards and not self._names:
+                    survey = survey.without_lost_spares()
                 if (shape := shape_of(survey)) not in shapes:
                     shapes.add(shape)
                     deadline = time.monotonic() + patience_s

@@ -85,6 +85,8 @@ def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
                 raise Refusal(warning)
     if plan.drained and len(plan.staying) < (needed := plan.shards * survey.copies_needed):
         fewer = ", or ask for fewer shards with --shards" if survey.rebalances and plan.shards > 1 else ""
+        if survey.copies_needed > survey.servers_per_shard:
+            fewer += ", or first lower swim.min-sync-replicas and min-replicas-to-write"
         raise Refusal(f"{needed} servers are needed, and only {len(plan.staying)} would stay; start more servers first{fewer}")
     if plan.drained and sum(server.may_be_primary for server in plan.staying) < plan.shards * survey.candidates_needed:
         raise Refusal(f"{NO_CANDIDATES}; start more servers first")

@@ -64,6 +64,10 @@ class Survey(NamedTuple):
         """This many of those must be allowed to become the primary, because no others confirm writes."""
         return 1 + int(self.settings["swim.min-sync-replicas"])
 
+    def without_lost_spares(self) -> Survey:
+        members = {server.id for shard in self.shards for server in shard.servers}
+        return self._replace(servers=[server for server in self.servers if server.answers or server.id in members])
+
 
 def read_settings(connection: Connection) -> dict[str, str]:
     return pairs(connection.ask("CONFIG", "GET", "swim.*", "min-replicas-to-write"))
