@@ -332,7 +332,9 @@ class Run:
             self.expect_complete_searches()
             self.expect_no_abandoned_waits()
         if not served and not self.operator.lost_a_disk:
-            self.findings.append(Finding("outage", f"a slot is not served after {RECOVERY_LIMIT_S} s:\n{self.status()}", []))
+            last = [str(one) for subject in self.clients.subjects for one in subject.operations[-8:]]
+            text = "\n".join([f"a slot is not served after {RECOVERY_LIMIT_S} s:", self.status(), *last])
+            self.findings.append(Finding("outage", text, []))
         elif not served and not any(self.follow_advice() for _ in range(REMEDIES_MAX)):
             self.findings.append(Finding("no_remedy", f"the printed remedies have not ended the outage:\n{self.status()}", []))
 
@@ -362,7 +364,9 @@ class Run:
         clock = time.time() - now()
         stamped = [f"  {time.strftime('%T', time.localtime(clock + at))}.{(clock + at) % 1 * 1000:03.0f} {text}"
                    for at, text in sorted(lines)]
-        return "\n".join([f"{finding.rule}: {finding.what}", *stamped])
+        # These may be the cause. For example, a client that stops at an unexpected reply looks like an outage.
+        others = [f"also {other.rule}: {other.what}" for other in self.findings[1:6]]
+        return "\n".join([f"{finding.rule}: {finding.what}", *others, *stamped])
 
     def keep_logs(self):
         folder = pathlib.Path(tempfile.mkdtemp(prefix="vswim-lifecycle-"))
