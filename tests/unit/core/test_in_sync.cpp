@@ -103,6 +103,7 @@ struct Node {
   }
   void serves() {
     engine.offset = 100;
+    engine.keys = 1;
     log_says("primaryship", self.hex());
     run_for(seconds(8));  // it asks the others first, who say nothing, and has the log name it anew
     granted();
