@@ -36,8 +36,6 @@ def native_source(count, config=None):
 def standby_of(source, servers, config=None):
     """Its servers start at the same moment."""
     standby = Cluster(servers, config=ON_DISK | {"swim.follow": list_of(source)} | (config or {})).start()
-    # Until they have met, each is ready by itself.
-    wait_until(lambda: all(one.id() in other.nodes() for one in standby for other in standby), "they know each other", 60)
     wait_until_in_step(standby)
     return standby
 
