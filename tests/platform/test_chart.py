@@ -102,3 +102,18 @@ def test_a_pod_that_cannot_join_stops_the_rollout_and_a_rollback_keeps_the_secre
     equal((pods.call(pods.primary(), "GET key"), pods.secret("cluster-secret")), ("value", rotated), "the key and the secret")
     pods.upgrade(USERS)
     check(pods.secret("password-app") and pods.secret("cluster-secret") == rotated, "a new user only adds its password")
+
+
+def test_an_upgrade_is_refused_if_it_could_replace_the_only_copy_or_the_secret_is_missing(pods):
+    pods.install({"shards": 2, "replicas": 1, "persistence": {"enabled": False}, "metrics": {"enabled": False}})
+    pods.wait_whole(2, 1)
+    names = ({node["name"] for node in shard["nodes"]} for shard in pods.status()["shards"])
+    partner = min(next(one for one in names if "valkey-3" in one))
+    upgrade = f"helm -n {pods.namespace} upgrade valkey {CHART} --reuse-values --set maxmemory=20mb"
+    no_room = {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}, "template": {"spec": {"nodeSelector": {"a": "b"}}}}
+    pods.kubectl(f"patch statefulset valkey -p {shlex.quote(json.dumps({'spec': no_room}))}")
+    pods.kubectl(f"delete pod {partner}")
+    check(not pods.machine.succeeds(upgrade), "the upgrade fails")
+    check("valkey-3 has the only copy" in pods.kubectl("logs job/valkey-shrink"), "the Job says why")
+    pods.kubectl("delete secret valkey-secret")
+    check("is missing" in pods.machine.attempt(upgrade).stderr, "no new secrets are generated")

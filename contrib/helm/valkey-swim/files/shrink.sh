@@ -1,4 +1,5 @@
-# Drains the servers whose pods an upgrade or a rollback is about to remove. Arguments are options for TLS.
+# Drains the servers whose pods an upgrade or a rollback is about to remove, and refuses one that would lose data.
+# Arguments are options for TLS.
 # The running servers are asked which those are, because a rollback runs this hook as it was rendered for an earlier revision.
 set -eu
 
@@ -12,6 +13,21 @@ nodes=$(
   echo "If this upgrade does not reduce the number of pods, repeat it with --no-hooks."
   exit 1
 }
+
+# Kubernetes replaces the pod with the highest number first, even if one with a lower number is down.
+if [ "$VOLUMES" = false ]; then
+  valkey-swim status "$SERVICE:6379" --json "$@" | python3 -c '
+import json, sys
+pod = lambda node: node["hostname"].partition(".")[0]
+number = lambda node: int(pod(node).rpartition("-")[2])
+for shard in json.load(sys.stdin)["shards"]:
+    copies = [node for node in shard["nodes"] if node.get("serves") or node.get("in_sync")]
+    absent = [node for node in shard["nodes"] if len(copies) == 1 and number(node) < number(copies[0])]
+    if shard["slot_count"] and absent:
+        sys.exit(f"{pod(copies[0])} has the only copy of its shard, and could be replaced before {pod(absent[0])} has one. "
+                 "Get that pod running first, or make a backup and use --no-hooks.")
+'
+fi
 
 # A failed server without slots has nothing to give away.
 names=$(echo "$nodes" | grep -v -E '[ ,]fail[ ,].*connected *$' | cut -d ' ' -f 2 | cut -d , -f 2 | sort -u)

@@ -54,6 +54,9 @@
 {{/* Pods with another cluster secret could not join, and a rollout would replace the cluster by an empty one. */}}
 {{- define "valkey-swim.checkSecret" -}}
 {{- $wanted := include "valkey-swim.secretName" .root }}
+{{- if and (not .root.Values.existingSecret) (not (lookup "v1" "Secret" .root.Release.Namespace $wanted)) }}
+{{- fail (printf "The Secret %s is missing. Create it again from the files in /etc/swim of a running pod." $wanted) }}
+{{- end }}
 {{- range .running.spec.template.spec.volumes }}
 {{- if and (eq .name "secret") (ne .secret.secretName $wanted) }}
 {{- $before := lookup "v1" "Secret" $.root.Release.Namespace .secret.secretName | dig "data" "cluster-secret" "" }}

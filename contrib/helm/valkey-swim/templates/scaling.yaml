@@ -50,6 +50,7 @@ spec:
           env:
             - {name: SERVICE, value: {{ include "valkey-swim.host" . }}}
             - {name: MODE, value: {{ .Values.mode }}}
+            - {name: VOLUMES, value: "{{ .Values.persistence.enabled }}"}
             - {name: SHARDS, value: "{{ int .Values.shards }}"}
             - {name: PODS, value: "{{ include "valkey-swim.pods" . }}"}
             - {name: PATIENCE, value: "{{ int .Values.scaling.patienceSeconds }}"}
@@ -58,4 +59,26 @@ spec:
           volumeMounts: {{- include "valkey-swim.tlsMount" . | nindent 12 }}
       volumes: {{- include "valkey-swim.tlsVolume" . | nindent 8 }}
 {{- end }}
+{{- end }}
+{{- if eq .Values.mode "cluster" }}
+---
+# The Job "grow" of an upgrade that has timed out would keep undoing the work of "shrink". This empty Job replaces it first.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "valkey-swim.name" . }}-grow
+  labels: {{- include "valkey-swim.labels" . | nindent 4 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-weight: "-1"
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  completions: 0
+  template:
+    spec:
+      {{- include "valkey-swim.podSettings" . | nindent 6 }}
+      restartPolicy: Never
+      containers:
+        - name: nothing
+          {{- include "valkey-swim.containerSettings" . | nindent 10 }}
 {{- end }}
