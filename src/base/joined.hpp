@@ -1,7 +1,6 @@
 #pragma once
 
 #include <functional>
-#include <ranges>
 #include <string>
 #include <string_view>
 
@@ -19,8 +18,13 @@ std::string joined(const Items& items, std::string_view separator, const Text& t
 template <class Items, class Text = std::identity>
 std::string joined_briefly(const Items& items, std::size_t most, std::string_view separator,
                            const Text& text = {}) {
-  const auto first = joined(items | std::views::take(most), separator, text);
-  return items.size() <= most ? first : first + " and " + std::to_string(items.size() - most) + " more";
+  std::string all;
+  std::size_t count = 0;
+  for (const auto& item : items) {
+    if (count++ == most) return all + " and " + std::to_string(items.size() - most) + " more";
+    all.append(all.empty() ? "" : separator).append(std::invoke(text, item));
+  }
+  return all;
 }
 
 }  // namespace vswim
