@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""Prints the tables of docs/benchmarks.md whose figures are in bench/results: NAME.json is what bench/NAME.py printed or, with
---json, wrote.
+"""Prints the tables of docs/benchmarks.md and bench/profiles.md that are generated from bench/results. There, NAME.json is the
+JSON output of bench/NAME.py.
 
 usage: bench/tables.py [--write]
-  --write   puts them into the page, each in the place of the table with the same head
+  --write   updates the pages instead, replacing each table that has the same header row
 """
 import json
 import pathlib
@@ -12,22 +12,21 @@ import sys
 from typing import Callable
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-PAGE = ROOT / "docs/benchmarks.md"
 CAUSES = {  # and the heap in MB, in the order of the page
     ("kill", 0): "its process is killed",
-    ("power", 0): "its machine is lost",
+    ("power", 0): "its machine fails",
     ("isolate", 0): "its network is cut off",
     ("stop", 0): "its process freezes",
     ("term", 0): "it is shut down",
     ("crash", 0): "it crashes and writes a report",
     ("oom", 0): "it runs out of memory",
-    ("kill", 2048): "killed, with 2 GiB of data",
-    ("save", 0): "killed while it saves",
-    ("half", 0): "two of four are killed at once",
+    ("kill", 2048): "it is killed with 2 GiB of data",
+    ("save", 0): "it is killed while saving",
+    ("half", 0): "two of four primaries are killed at once",
 }
 REQUESTS = {
     "GET": "GET", "SET": "SET", "MSET": "MSET of 10 keys", "MULTI": "MULTI, SET, GET, EXEC", "BLPOP": "RPUSH, then BLPOP",
-    "PUBLISH": "PUBLISH to nobody", "EVAL": "EVAL that reads a key", "WATCH": "the same after WATCH",
+    "PUBLISH": "PUBLISH, no subscribers", "EVAL": "EVAL that reads a key", "WATCH": "the same after WATCH",
     "SCRIPT": "MULTI, EVAL, EXEC",
 }  # fmt: skip
 OWNERS = {"kernel": "the kernel", "libraries": "libraries", "server": "the server's code", "module": "the module's code"}
@@ -57,13 +56,13 @@ def failover():
     runs = {(run["cause"], run["heap_mb"], run["mode"][:6] == "native"): run["writers"] for run in results("failover")["runs"]}
 
     def outage(writer):
-        return f"{short(writer['median_s'])} ({short(writer['max_s'])})" if writer["max_s"] else "nobody takes over"
+        return f"{short(writer['median_s'])} ({short(writer['max_s'])})" if writer["max_s"] else "no failover"
 
     rows = [
         [text, *(outage(runs[*cause, native][patience]) for patience in (0, 1) for native in (False, True))]
         for cause, text in CAUSES.items()
     ]
-    head = ["how a primary is lost", "valkey-swim", "native", "valkey-swim, client waits 5 s", "native, the same"]
+    head = ["how a primary is lost", "valkey-swim", "native", "valkey-swim, 5 s client timeout", "native, 5 s client timeout"]
     return table(head, *rows)
 
 
@@ -71,7 +70,7 @@ def commands():
     rows = {}
     for row in results("hot_path")["rows"]:
         native, module = (row[which]["ns"] / 1000 for which in ("native", "module"))
-        rows.setdefault(row["command"], []).append(f"{native:.1f}, {module:.1f}: {row['module']['ratio']:.2f}")
+        rows.setdefault(row["command"], []).append(f"{native:.1f} / {module:.1f} ({row['module']['ratio']:.2f})")
     head = ["request", "8.0", "8.0, pipelined", "9.1", "9.1, pipelined"]
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
 
@@ -93,7 +92,7 @@ def profile(pipeline: int) -> str:
     for row in results("hot_profile")["rows"] + results("hot_profile_set")["rows"]:
         if row["pipeline"] == pipeline:
             rows.setdefault(row["command"], []).append(cell(row))
-    head = ["request alone" if pipeline == 1 else "pipelined request", "8.0", "9.1", "8.0, a set", "9.1, a set"]
+    head = ["single request" if pipeline == 1 else "pipelined request", "8.0", "9.1", "8.0, a set", "9.1, a set"]
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
 
 
@@ -113,13 +112,13 @@ def idle() -> str:
 
     def code(owner: str) -> list[str]:
         more = [[run[mode]["code"][owner] - run["standalone"]["code"][owner] for run in runs] for mode in ("native", "module")]
-        return [f"of these in {OWNERS[owner]}", *(" / ".join(f"{one:.3f}" for one in of_mode) for of_mode in more)]
+        return [f"of which in {OWNERS[owner]}", *(" / ".join(f"{one:.3f}" for one in of_mode) for of_mode in more)]
 
     return table(
         [" / ".join(str(run["nodes"]) for run in runs) + " servers", "native", "valkey-swim"],
-        row("CPU seconds a minute", lambda one: f"{one['cpu_s_per_minute']:.3f}"),
+        row("CPU seconds per minute", lambda one: f"{one['cpu_s_per_minute']:.3f}"),
         *map(code, OWNERS),
-        row("wake-ups a second, of all threads", lambda one: f"{sum(one['wakes_per_s'].values()):.0f}"),
+        row("wake-ups per second, all threads", lambda one: f"{sum(one['wakes_per_s'].values()):.0f}"),
     )
 
 
@@ -129,7 +128,7 @@ def confirmed():
         [f"{run['away_ms']:g} ms", run["clients"], *(f"{statistics.median(run['writes_per_s'][way]) / 1000:.1f}" for way in ways)]
         for run in results("confirmed")["runs"]
     ]
-    head = ["replica away", "clients", "native", "valkey-swim", "native, WAIT", "native, SET+WAIT", "valkey-swim, confirmed"]
+    head = ["added latency", "clients", "native", "valkey-swim", "native, WAIT", "native, SET+WAIT", "valkey-swim, confirmed"]
     return table(head, *rows)
 
 
@@ -138,7 +137,7 @@ def durability():
         [WAYS[run["way"]], *(spaced(run[key]) for key in ("acknowledged", "lost", "confirmed", "lost_confirmed"))]
         for run in results("durability")["runs"]
     ]
-    return table(["20 faults", "writes acknowledged", "lost", "confirmed by WAIT 1", "lost"], *rows)
+    return table(["mode", "acknowledged writes", "lost", "confirmed by WAIT 1", "lost"], *rows)
 
 
 def servers():
@@ -160,13 +159,13 @@ def servers():
     sizes = " / ".join(str(run["nodes"]) for run in runs if run["mode"] == "native")
     return table(
         [f"{sizes} servers", "native, 15 s", "native, 2 s", "valkey-swim"],
-        row("CPU seconds a minute", lambda one: f"{one['cpu_above_standalone']:.2f}"),
+        row("CPU seconds per minute", lambda one: f"{one['cpu_above_standalone']:.2f}"),
         row("cluster traffic, KB/s", lambda one: short(one["bus_bytes_per_node_s"] / 1000)),
         row("cluster packets/s", lambda one: f"{one['bus_packets_per_node_s']:.0f}"),
         row("cluster connections", lambda one: f"{one['bus_sockets_per_node']:.0f}"),
         row("memory, MB", lambda one: f"{one['private_kb'] / 1000:.1f}"),
-        row("killed primary replaced after, s", after("promoted_s")),
-        row("all servers know after, s", after("last_knows_s")),
+        row("time to replace a killed primary, s", after("promoted_s")),
+        row("time until all servers know the successor, s", after("last_knows_s")),
     )
 
 
@@ -175,18 +174,18 @@ def sizes():
     del largest["reshard"]  # it has a table of its own
     rows = [
         [f"{spaced(row['size'])} {row['of']}"]
-        + [f"{write(row['native'][key])}, {write(row['module'][key])}"
+        + [f"{write(row['native'][key])} / {write(row['module'][key])}"
            for key, write in (("seconds", short), ("others_ms", "{:.0f}".format), ("mb", "{:.0f}".format))]
         for row in largest.values()
     ]  # fmt: skip
-    return table(["size and job", "seconds", "others wait, ms", "memory, MB"], *rows)
+    return table(["operation", "duration, s", "longest latency of other clients, ms", "extra memory, MB"], *rows)
 
 
 def reshard() -> str:
     kinds = results("reshard_profile")["kinds"].values()
     return table(
         ["one slot of ten keys", "native", "valkey-swim"],
-        ["the client waits, ms", *(f"{one['us'] / 1000:.2f}" for one in kinds)],
+        ["duration, ms", *(f"{one['us'] / 1000:.2f}" for one in kinds)],
         *([f"CPU ms in {OWNERS[code]}", *(f"{one['code_us'][code] / 1000:.2f}" for one in kinds)] for code in OWNERS),
         ["wake-ups of all threads", *(f"{sum(one['sleeps'].values()):.0f}" for one in kinds)],
     )
@@ -211,29 +210,31 @@ def kills() -> str:
 
     runs = zip(results("kills")["runs"], results("kills_native")["runs"])
     rows = [[ours["lost"], cell(ours), cell(native)] for ours, native in runs]
-    return table(["lost at one moment", "valkey-swim", "native"], *rows)
+    return table(["what fails at the same time", "valkey-swim", "native"], *rows)
 
 
-TABLES = (
-    failover, kills, sentinel, commands, transactions, alone, pipelined, servers, idle, confirmed, durability, sizes, reshard,
-)  # fmt: skip
+PAGES = {
+    ROOT / "docs/benchmarks.md": (failover, kills, sentinel, commands, transactions, servers, confirmed, durability, sizes),
+    ROOT / "bench/profiles.md": (alone, pipelined, idle, reshard),
+}
+
+
+def replace_table(page: pathlib.Path, made: str) -> None:
+    before, found, rest = page.read_text().partition(made.partition("\n")[0] + "\n")
+    if not found:
+        sys.exit(f"{page.name} has no table with this header row:\n{made}")
+    page.write_text(before + made + "\n\n" + rest.partition("\n\n")[2])
 
 
 def main():
     if sys.argv[1:] not in ([], ["--write"]):
         sys.exit(__doc__)
-    page = PAGE.read_text()
-    for one in TABLES:
-        made = one()
-        if not sys.argv[1:]:
-            print(made, end="\n\n")
-            continue
-        before, found, rest = page.partition(made.partition("\n")[0] + "\n")
-        if not found:
-            sys.exit(f"{PAGE.name} has no table with this head:\n{made}")
-        page = before + made + "\n\n" + rest.partition("\n\n")[2]
-    if sys.argv[1:]:
-        PAGE.write_text(page)
+    for page, generators in PAGES.items():
+        for generate in generators:
+            if sys.argv[1:]:
+                replace_table(page, generate())
+            else:
+                print(generate(), end="\n\n")
 
 
 if __name__ == "__main__":
