@@ -149,7 +149,7 @@ def odd_clusters():
         wait_until(lambda: status(first)["unowned_slots"] == "16000-16383", "slots that nobody has")
         code, text, _ = shell(address(first))
         equal(code, DOWN, text)
-        check("slots 16000-16383 belong to nobody" in text, text)
+        check("slots 16000-16383 are not assigned to any shard" in text, text)
         followed(cluster, status(empty)["findings"][0]["remedy"])
         wait_until(lambda: status(first)["verdict"] == "at-risk", "they are served again")
 
@@ -273,7 +273,7 @@ def bad_questions(cluster):
     server.call("MULTI")
     server.call("CLUSTER", "STATUS")
     text = server.call("EXEC")[0]
-    check("Nobody was asked" in str(text), f"in a transaction: {text}")
+    check("No other server was queried" in str(text), f"in a transaction: {text}")
     code, _, error = shell("127.0.0.1:1")
     equal(code, NO_ANSWER, error)
     equal(shell("nonsense")[0], NO_ANSWER, "no address")

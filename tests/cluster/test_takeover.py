@@ -64,7 +64,7 @@ def says_for_whom_it_waits(survivor, lost):
         check(0 < time.time() * 1000 - one["last_seen_ms"] < 120_000, f"when it was seen: {one}")
     equal(told["lost_bytes"], 0, "what the replica had beyond its primary")
     equal(told["command"], f"valkey-cli -h {survivor.host} -p {survivor.port} CLUSTER FAILOVER TAKEOVER", "the command")
-    check("goes on with its 1 key," in told["cost"], told["cost"])
+    check("continues with its 1 key," in told["cost"], told["cost"])
 
 
 def comes_back_and_follows(server, survivor, key):

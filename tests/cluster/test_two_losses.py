@@ -93,7 +93,7 @@ def test_each_host_and_each_zone():
         cluster[2].call("CONFIG", "SET", "availability-zone", "c")
 
         def is_told():
-            return "lose most votes: add an empty server in a third zone" in str(status(cluster[0])["findings"])
+            return "lose the quorum: add an empty server in a third zone" in str(status(cluster[0])["findings"])
 
         wait_until(is_told, "SWIM.STATUS asks for a third zone", 60)
 

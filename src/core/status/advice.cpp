@@ -30,7 +30,8 @@ std::vector<const Node*> replicas(const Shard& shard, bool there) {
 
 // Whether their processes run nobody can tell from here.
 std::string start_again(const std::string& nodes) {
-  return "start " + nodes + " again (if it runs, its log says what keeps it out; if it hangs, end it first)";
+  return "start " + nodes +
+         " again (if it is running, its log says why it cannot rejoin; if it hangs, kill it first)";
 }
 
 std::string cluster_command(const Cluster& cluster, const std::string& subcommand) {
@@ -52,7 +53,7 @@ std::string why_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   const auto gone =
       finding.nodes.empty()
-          ? "nobody leads it"
+          ? "it has no primary"
           : list(finding.nodes) + (finding.nodes.size() > 1 ? " are" : " is") + " down or cut off";
   switch (finding.cause) {
     case Cause::no_majority:
@@ -66,10 +67,10 @@ std::string why_down(const Cluster& cluster, const Finding& finding) {
     case Cause::no_recent_copy:
       return gone + ", and no replica has a copy that is recent enough to take over";
     case Cause::no_primary: return gone;
-    case Cause::failing_over: return gone + ", a replica is about to take over";
+    case Cause::failing_over: return gone + ", and a replica is about to take over";
     case Cause::not_serving: return shard.primary()->address + " is alive and does not serve";
     default:
-      return finding.nodes.empty() ? "no primary is known" : gone + ", and nobody of the shard answers";
+      return finding.nodes.empty() ? "no primary is known" : gone + ", and no server of the shard answers";
   }
 }
 
@@ -82,11 +83,11 @@ std::string why_at_risk(const Cluster& cluster, const Finding& finding) {
     case Cause::no_recent_copy: return "no replica has a copy that is recent enough";
     case Cause::no_witness:
       return cluster.policy.has_one_shard ? "no third server has a vote"
-                                          : "no server of another shard has a vote in its place";
+                                          : "no server of another shard votes as a witness";
     default: {
       const auto missing = list(missing_voters(cluster, shard));
-      return missing.empty() ? "too few voters would be left"
-                             : "the vote of " + missing + " is missing already";
+      return missing.empty() ? "too few voters would be left for a quorum"
+                             : "the vote of " + missing + " is already missing";
     }
   }
 }
@@ -109,14 +110,13 @@ bool has_no_room(const Finding& finding) {
 // By the code of the server's own error for writes; none: too few replicas for swim.min-sync-replicas.
 std::string why_refused(const Node& primary) {
   const auto& code = primary.facts->refusal;
-  if (code == "OOM") return primary.address + " has used up its maxmemory, and may evict nothing (OOM)";
+  if (code == "OOM") return primary.address + " has reached maxmemory and cannot evict any keys (OOM)";
   if (code == "MISCONF") return primary.address + " could not save its data to its disk (MISCONF)";
   if (code == "NOSPACE") return primary.address + " has too little room on its disk to save its data";
   if (code == "BUSY")
     return primary.address + " has been running one script for longer than busy-reply-threshold (BUSY)";
   if (code == "NOREPLICAS") return "fewer replicas are in sync than min-replicas-to-write (NOREPLICAS)";
-  if (code == no_room)
-    return primary.address + " has as many as its maxclients, or its file descriptors, allow";
+  if (code == no_room) return primary.address + " has reached maxclients or its limit of file descriptors";
   return code.empty() ? "fewer replicas than swim.min-sync-replicas are in sync"
                       : primary.address + " answers " + code;
 }
@@ -124,16 +124,16 @@ std::string why_refused(const Node& primary) {
 std::string remedy_of_script(const Cluster& cluster, const Shard& shard, const Node& busy) {
   const auto kill = at(busy, "SCRIPT KILL") + " (FUNCTION KILL for a function)";
   if (&busy != shard.primary())
-    return "end its script: " + kill +
-           "; if that is refused, end the server and start it again: " + at(busy, "SHUTDOWN NOSAVE NOW");
-  const auto first = "wait for it, or end it: " + kill + "; if it has written, ";
+    return "stop its script: " + kill +
+           "; if that is refused, stop the server and start it again: " + at(busy, "SHUTDOWN NOSAVE NOW");
+  const auto first = "wait for the script, or stop it: " + kill + "; if it has already written, ";
   const auto others = replicas(shard, true);
   if (others.empty())
-    return first + "only this ends it, and loses what is not saved: " + at(busy, "SHUTDOWN NOSAVE");
+    return first + "only a shutdown stops it, and unsaved data is lost: " + at(busy, "SHUTDOWN NOSAVE");
   const auto* best = std::ranges::max(others, {}, [](const Node* node) {
     return std::tuple(node->facts->in_sync, node->facts->offset, !node->no_failover);
   });
-  return first + "go on without its writes" +
+  return first + "force a failover, which loses the script's writes" +
          (best->facts->in_sync ? "" : " and all others that this replica lacks") + ": " +
          at(*best, cluster_command(cluster, "FAILOVER FORCE"));
 }
@@ -141,23 +141,22 @@ std::string remedy_of_script(const Cluster& cluster, const Shard& shard, const N
 std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding, const Node& primary) {
   const auto& code = primary.facts->refusal;
   if (code == "OOM")
-    return "allow it more: " + at(primary, "CONFIG SET maxmemory <bytes>") +
+    return "raise its memory limit: " + at(primary, "CONFIG SET maxmemory <bytes>") +
            "; or delete keys, or move slots away";
   if (code == "MISCONF") return "make room on its disk, then: " + at(primary, "BGSAVE");
   if (code == "NOSPACE") return "make room on the disk of " + primary.address;
   if (code == "NOAUTH")
     return "give it the current password: " + at(primary, "CONFIG SET masterauth <password>") +
-           ", and do the same at the other servers";
+           ", and do the same on the other servers";
   if (code == "BUSY") return remedy_of_script(cluster, *finding.shards.front(), primary);
   if (code == no_room)
-    return "end clients that are not needed, or restart it with a higher limit of file descriptors (ulimit "
-           "-n) "
-           "and a higher maxclients: it hands over before it ends";
+    return "close its unneeded connections, or restart it with a higher limit of file descriptors (ulimit "
+           "-n) and a higher maxclients; a primary hands over to a replica before it shuts down";
   if (!code.empty() && code != "NOREPLICAS") return "its log says why";
   const char* setting =
       code.empty() ? "CONFIG SET swim.sync-shortage-refuses no" : "CONFIG SET min-replicas-to-write 0";
   return (finding.nodes.empty() ? "wait for its replicas" : start_again(list(finding.nodes, " or "))) +
-         ", or go on without: " + at(primary, setting);
+         ", or accept writes with fewer replicas: " + at(primary, setting);
 }
 
 // Another server runs at its address: what was there does not come back.
@@ -175,7 +174,7 @@ std::string remedy_of_idle_primary(const Shard& shard) {
   if (shard.primary()->facts->keys > 0 || others.empty() || !std::ranges::all_of(others, &Node::no_failover))
     return "wait if it has just started; its log says what it waits for";
   const auto* best = std::ranges::max(others, {}, [](const Node* node) { return node->facts->offset; });
-  return "it has come back empty, and no replica may take over by itself: " +
+  return "it restarted without data, and no replica may take over automatically, so promote one: " +
          at(*best, "CLUSTER FAILOVER FORCE");
 }
 
@@ -191,7 +190,7 @@ std::string remedy_of_stranded(const Cluster& cluster, const Shard& shard) {
     return "that shard is gone, so cancel the move: " + setslot(*shard.primary(), "STABLE");
   const auto& taker = target->nodes.front();
   if (!taker.facts) return start_again(taker.address) + or_forget(cluster, taker);
-  return "complete the move, which takes no keys along: " + setslot(taker, "NODE " + taker.id.hex());
+  return "complete the move, which transfers no keys: " + setslot(taker, "NODE " + taker.id.hex());
 }
 
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
@@ -208,7 +207,7 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
       return "it waits for a forgotten server, which may have had confirmed writes; to serve without them: " +
              command_of(*waiting);
     if (waiting->awaited.empty())
-      return std::string("look again in 10 s; if it stays so, its ") +
+      return std::string("look again in 10 s; if nothing has changed, its ") +
              (waiting->two_primaries ? "voters have" : "primary has") +
              " been forgotten: " + command_of(*waiting);
     std::vector<const Node*> awaited;
@@ -216,12 +215,12 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
     return start_again(list(awaited, finding.cause == Cause::not_serving ? " and " : " or ")) +
            (waiting->two_primaries ? "; only if you know that they are lost for good: "
             : finding.cause == Cause::not_serving
-                ? "; or serve without the confirmed writes that may be there: "
-                : "; if it is lost for good, serve what the replica has: ") +
+                ? "; or serve without the confirmed writes that only they may have: "
+                : "; if it is lost for good, promote the replica with the data that it has: ") +
            command_of(*waiting);
   }
   switch (finding.cause) {
-    case Cause::failing_over: return "takes about a second: look again";
+    case Cause::failing_over: return "the failover takes about a second, so look again shortly";
     case Cause::writes_refused: return remedy_of_refusal(cluster, finding, *shard.primary());
     case Cause::not_serving: return remedy_of_idle_primary(shard);
     default: break;
@@ -232,12 +231,12 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto replaced = [&](const Node* node) { return is_replaced(cluster, *node); };
   if (all_failed && std::ranges::all_of(finding.nodes, replaced)) {
     return std::string("they have lost their state files, and other servers run in their places") +
-           (cluster.policy.has_one_shard ? ". The set begins anew with those after 30 s"
+           (cluster.policy.has_one_shard ? ". After 30 s, the new servers form the set again"
                                          : or_forget(cluster, *finding.nodes.back()));
   }
   const auto last_resort = all_failed ? or_forget(cluster, *finding.nodes.back()) : "";
   if (finding.nodes.size() == 1 || primary == nullptr || !primary->failed())
-    return start_again(list(finding.nodes, " or ")) + ": nobody else has this data" + last_resort;
+    return start_again(list(finding.nodes, " or ")) + ", because no other server has this data" + last_resort;
   return start_again(primary->address) + ", which has the newest data, and then the others" + last_resort;
 }
 
@@ -264,7 +263,7 @@ std::string remedy_of_missing_vote(const Cluster& cluster, const Shard& shard) {
   std::erase_if(keep, [&](const Node* node) {
     return node->failed() || std::ranges::find(shard.nodes, node->id, &Node::id) == shard.nodes.end();
   });
-  return keep.empty() ? vote_moves : "look again in 30 s; if it stays so, " + start_again(list(keep));
+  return keep.empty() ? vote_moves : "look again in 30 s; if nothing has changed, " + start_again(list(keep));
 }
 
 std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
@@ -273,8 +272,8 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
     case Cause::no_replica: return add_replica(cluster, shard);
     case Cause::no_spare_replica:
       return remedy_of_lost_replicas(cluster, shard) +
-             "; or let writes go on with fewer replicas: set swim.sync-shortage-refuses no and "
-             "min-replicas-to-write 0 at all of its servers";
+             "; or accept writes with fewer replicas: set swim.sync-shortage-refuses no and "
+             "min-replicas-to-write 0 on all of its servers";
     case Cause::replicas_failed: return remedy_of_lost_replicas(cluster, shard);
     case Cause::no_failover:
       return at(*replicas(shard, true).front(),
@@ -285,16 +284,17 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
     case Cause::no_recent_copy:
       if (replicas(shard, true).empty()) return remedy_of_lost_replicas(cluster, shard);
       return "wait for the sync of " + list(replicas(shard, true)) +
-             "; if it begins again and again, let its primary keep more for it: " +
+             "; if the sync keeps restarting, lift the primary's output buffer limit: " +
              at(*shard.primary(), "CONFIG SET client-output-buffer-limit \"replica 0 0 0\"") +
-             "; else the log of the replica says what is wrong";
+             "; otherwise the log of the replica says what is wrong";
     case Cause::no_witness:
       if (others_are_there(cluster, shard)) return vote_moves;
       if (cluster.policy.has_one_shard)
         return (replicas(shard, false).empty()
                     ? ""
                     : start_again(list(replicas(shard, false), " or ")) + ", or ") +
-               "start a third server with this configuration, and swim.arbiter yes if it is only to vote";
+               "start a third server with this configuration, and add swim.arbiter yes if it should only "
+               "vote";
       return "add an empty server, which then votes: valkey-cli --cluster add-node <host:port> " +
              contact(cluster).address;
     case Cause::silent: return "it is busy, cut off, or runs an older version of the module";
@@ -376,12 +376,13 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
     return "STANDBY: the cluster that this one follows serves the slots. " + age_of_copy(cluster);
   switch (verdict.level) {
     case Level::fine: return "OK: any one server may fail without an outage.";
-    case Level::hint: return "OK: any one server may fail without an outage, but not all that fail together.";
-    case Level::risk: return "AT RISK: everything is served, but the next failure may be an outage.";
+    case Level::hint:
+      return "OK: any one server may fail without an outage, but losing a machine or zone may cause one.";
+    case Level::risk: return "AT RISK: everything is served, but the next failure may cause an outage.";
     case Level::down: break;
   }
   if (!verdict.findings.empty() && verdict.findings.front().cause == Cause::cut_off)
-    return "DOWN: most servers do not answer the one that was asked. It may be the one that is cut off.";
+    return "DOWN: this server cannot reach most of the others. It may itself be cut off.";
   if (cluster.unowned().all() && std::ranges::count(verdict.findings, Cause::unowned, &Finding::cause) > 0)
     return cluster.policy.has_one_shard ? "DOWN: the set has not formed yet."
                                         : "DOWN: no server has slots yet.";
@@ -397,7 +398,7 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
     return finding.level == Level::down && finding.cause != Cause::stranded;
   };
   return cluster.full_coverage && std::ranges::any_of(verdict.findings, stops_others)
-             ? "DOWN: slots are not served, and without them the others refuse clients, too "
+             ? "DOWN: slots are not served, so the other shards refuse requests too "
                "(cluster-require-full-coverage)."
              : "DOWN: slots are not served.";
 }
@@ -406,9 +407,10 @@ std::string what(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::following)
     return finding.level == Level::down
                ? "a primary that this cluster follows does not answer. " + age_of_copy(cluster)
-               : "this cluster does not take over by itself if that one fails";
+               : "this cluster does not take over automatically if the cluster that it follows fails";
   if (finding.cause == Cause::unowned && cluster.policy.has_one_shard) return "there is no primary yet";
-  if (finding.cause == Cause::unowned) return "slots " + slots_shown(cluster.unowned()) + " belong to nobody";
+  if (finding.cause == Cause::unowned)
+    return "slots " + slots_shown(cluster.unowned()) + " are not assigned to any shard";
   if (finding.cause == Cause::cut_off) {
     constexpr std::size_t named_max = 8;
     const auto named = std::min(finding.nodes.size(), named_max);
@@ -433,14 +435,14 @@ std::string what(const Cluster& cluster, const Finding& finding) {
     return shard_name(cluster, shard) + " is down: " + why_down(cluster, finding);
   if (finding.cause == Cause::all_together) {
     const auto shards = joined(finding.shards, ", ", [&](auto* one) { return shard_name(cluster, *one); });
-    return "all on " + finding.place + " must not fail at once, or this is down: " + shards;
+    return "losing all servers at " + finding.place + " would take down " + shards;
   }
   if (finding.cause == Cause::silent)
-    return list(finding.nodes) + " did not answer: what " + shard_name(cluster, shard) +
-           " would survive is unsure";
+    return list(finding.nodes) + " did not answer, so it is unknown whether " + shard_name(cluster, shard) +
+           " would survive a failure";
   if (finding.cause == Cause::replica_refuses && finding.nodes.front()->facts->refusal == "NOAUTH")
     return shard_name(cluster, shard) + " may lose a replica at the next failover: " + list(finding.nodes) +
-           " has a primaryauth (masterauth) that its own users do not accept";
+           " has a primaryauth (masterauth) that its own ACL rejects";
   if (finding.cause == Cause::replica_refuses)
     return shard_name(cluster, shard) + " may refuse writes after a failover: its replica " +
            why_refused(*finding.nodes.front());
@@ -457,9 +459,9 @@ std::string remedy(const Cluster& cluster, const Finding& finding) {
   if (finding.cause == Cause::following)
     return "see what a takeover still needs: " + at(contact(cluster), "SWIM.FOLLOW");
   if (finding.cause == Cause::cut_off)
-    return "ask another one: " + at(*finding.nodes.front(), "SWIM.STATUS") +
-           "; if that one is well, the log of this one says what keeps it out; if it is down, start it "
-           "again" +
+    return "ask another server: " + at(*finding.nodes.front(), "SWIM.STATUS") +
+           "; if that server is healthy, the log of this one says why it is cut off; if that server is down, "
+           "start it again" +
            last_resort_when_cut_off(cluster, finding);
   if (finding.cause == Cause::no_tcp || finding.cause == Cause::no_udp) return open_ports(finding);
   if (finding.level == Level::down) return remedy_of_down(cluster, finding);

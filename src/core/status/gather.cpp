@@ -257,8 +257,8 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
       const bool is_left_out = cluster.policy.has_one_shard && has_slots && shard.slots.none();
       if (is_left_out && node.facts && node.facts->keys > 0 && c.local.settings.follow.empty())
         cluster.warnings.push_back(node.address +
-                                   " has keys that are not the set's, and serves nothing: after FLUSHALL "
-                                   "there it becomes a replica");
+                                   " serves nothing, because it has keys that are not the set's; it becomes "
+                                   "a replica if you delete them with FLUSHALL");
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });

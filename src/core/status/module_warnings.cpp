@@ -40,9 +40,10 @@ std::vector<std::string> module_warnings(const Cluster& cluster) {
     if (!lacking.empty())
       warnings.push_back(subject + "is not loaded on " + some_of(lacking) + "; load it on every server");
     if (!needs_cluster || isolated.empty() || !cluster.policy.presents_cluster) continue;
-    warnings.push_back(subject + "does not find the cluster on " + some_of(isolated) +
-                       ", so it answers for one server only; restart there with swim.slots yes and "
-                       "'loadmodule libvalkey_swim.so load PATH' in place of its own loadmodule line");
+    warnings.push_back(
+        subject + "does not find the cluster on " + some_of(isolated) +
+        ", so it answers for one server only; restart each of these servers with swim.slots yes and "
+        "'loadmodule libvalkey_swim.so load PATH' in place of its own loadmodule line");
   }
   return warnings;
 }

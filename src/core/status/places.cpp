@@ -23,10 +23,11 @@ bool has_three(const Cluster& cluster, std::string Node::*place) {
 std::string third_place(const Cluster& cluster, const Finding& finding) {
   const bool zone = finding.nodes.front()->zone == finding.place;
   if (has_three(cluster, zone ? &Node::zone : &Node::machine))
-    return "votes move elsewhere within seconds, if servers there answer: look again";
+    return "votes move within seconds if servers in other locations answer, so look again shortly";
   const std::string where = zone ? "in a third zone" : "on a third machine";
   if (cluster.policy.has_one_shard)
-    return "start a server with this configuration " + where + ", and swim.arbiter yes if it is only to vote";
+    return "start a server with this configuration " + where +
+           ", and add swim.arbiter yes if it should only vote";
   return "add an empty server " + where + ", which then votes: valkey-cli --cluster add-node <host:port> " +
          finding.nodes.front()->address;
 }
@@ -45,10 +46,10 @@ std::string remedy_of_place(const Cluster& cluster, const Finding& finding) {
     names += (names.empty() ? "" : ", ") + shard_name(cluster, *shard);
   }
   std::string text;
-  if (!without_heir.empty()) text = "keep a replica that can take over elsewhere for " + without_heir;
+  if (!without_heir.empty()) text = "in another location, run a replica that can take over " + without_heir;
   if (without_majority.empty()) return text;
   return text + (text.empty() ? "" : "; ") + without_majority +
-         " would keep a server with the data, and lose most votes: " + third_place(cluster, finding);
+         " would keep a server with the data, but lose the quorum: " + third_place(cluster, finding);
 }
 
 }  // namespace vswim::core::status

@@ -126,7 +126,9 @@ std::string status_text(const Cluster& cluster) {
   const auto verdict = judge(cluster);
   auto text = summary(cluster, verdict) + "\n";
   if (!cluster.asked)
-    text += "Nobody was asked: a transaction or a script cannot wait. This is what gossip tells.\n";
+    text +=
+        "No other server was queried, because a transaction or a script cannot wait. This report is based on "
+        "gossip.\n";
   for (const auto& finding : verdict.findings) add_finding(text, cluster, finding);
   if (cluster.clear_bus)
     text +=

@@ -29,16 +29,16 @@ std::string remedy_of_none(const Cluster& cluster) {
   const auto& node = contact(cluster);
   const auto give = add_slots(founder(cluster), cluster.unowned());
   if (cluster.forms_with > 0)
-    return "they are dealt out as soon as " + std::to_string(cluster.forms_with) +
+    return "the slots are assigned as soon as " + std::to_string(cluster.forms_with) +
            " servers see each other: start those that are missing" +
            (cluster.silent().empty() ? "" : "; only if those are lost for good with their data: " + give);
-  if (cluster.shards.size() > 1) return "give them to a server: " + give;
+  if (cluster.shards.size() > 1) return "assign them to a server: " + give;
   const bool keys = node.facts && node.facts->keeps.any();
   return (keys ? "this server is alone, and has keys; if they are not needed: " + at(node, "CLUSTER RESET") +
                      "; then "
                : "this server is alone: ") +
-         "make a cluster (valkey-cli --cluster create " + node.address +
-         " <host:port of each other server>), or have one take it (valkey-cli --cluster add-node " +
+         "create a cluster (valkey-cli --cluster create " + node.address +
+         " <host:port of each other server>), or add it to an existing one (valkey-cli --cluster add-node " +
          node.address + " <host:port of one of its servers>)";
 }
 
@@ -51,19 +51,19 @@ bool keeps_keys(const Shard& shard) {
 std::string way_to_assign(const Cluster& cluster) {
   if (cluster.policy.has_one_shard) {
     if (cluster.set_waits.empty()) {
-      return "look again in 10 s; with swim.follow, SWIM.FOLLOW tells what is missing; if this server was "
+      return "look again in 10 s; with swim.follow, SWIM.FOLLOW shows what is missing; if this server was "
              "removed from a set that still runs, add a server of that set to swim.seeds and restart it; "
-             "only if "
-             "the set is lost with all of its servers, begin anew: " +
+             "only if the set is lost with all of its servers, create a new set: " +
              add_slots(founder(cluster), cluster.unowned());
     }
     if (cluster.shards.size() == 1 && !contact(cluster).arbiter)
-      return cluster.set_waits + ". To begin at once with only what this server has: " +
+      return cluster.set_waits + ". To form the set now with only this server's data: " +
              add_slots(founder(cluster), cluster.unowned());
     return cluster.set_waits +
-           ". To begin at once with the data of one server, say CLUSTER ADDSLOTSRANGE 0 16383 to it";
+           ". To form the set now with the data of one server, run CLUSTER ADDSLOTSRANGE 0 16383 on it";
   }
-  if (cluster.learning) return "servers have just met, and tell each other who has which: look again in 10 s";
+  if (cluster.learning)
+    return "the servers have just met and are still learning who owns each slot: look again in 10 s";
   auto left = cluster.unowned();
   const bool keys_decide = cluster.shards.size() > 1 && std::ranges::any_of(cluster.shards, keeps_keys);
   if (left.all() && !keys_decide) return remedy_of_none(cluster);
@@ -83,9 +83,9 @@ std::string way_to_assign(const Cluster& cluster) {
   if (left.any() && least != nullptr) add(*least->primary(), left);
   if (commands.empty()) return "look again when a primary answers";
   const bool alone = cluster.shards.size() == 1 && cluster.shards.front().nodes.size() == 1;
-  return (alone ? "wait while valkey-cli --cluster create runs, or MEET the servers that have them; if "
-                  "nobody has: "
-                : "give them to somebody: ") +
+  return (alone ? "wait while valkey-cli --cluster create runs, or use CLUSTER MEET to join the servers that "
+                  "own these slots; if no server owns them: "
+                : "assign them to a primary: ") +
          commands;
 }
 

@@ -114,7 +114,7 @@ std::string awaited_text(const Cluster& cluster, const Waiting& waiting, const A
     text += ", not seen since the others started";
   }
   if (awaited.only_votes) return text + ": it only votes";
-  if (!awaited.offset) return text + ": nobody knows how much data it has";
+  if (!awaited.offset) return text + ": it is unknown how much data it has";
   text += ", at offset " + std::to_string(*awaited.offset);
   if (!can_compare(waiting, awaited)) return text;
   const auto lead = lead_of(waiting, awaited);
@@ -124,17 +124,19 @@ std::string awaited_text(const Cluster& cluster, const Waiting& waiting, const A
 
 std::string cost_text(const Waiting& waiting) {
   const auto& facts = *waiting.survivor->facts;
-  auto text = waiting.survivor->address + " goes on with its " + std::to_string(facts.keys) +
+  auto text = waiting.survivor->address + " continues with its " + std::to_string(facts.keys) +
               (facts.keys == 1 ? " key" : " keys") + ", at offset " + std::to_string(facts.offset) + ". ";
   if (waiting.lost_bytes && std::ranges::all_of(waiting.awaited, &Awaited::only_votes))
-    return text + "Those that it waits for have no data";
-  text += "What only the others have is lost: ";
-  text += !waiting.lost_bytes ? "nobody knows how much that is"
-          : *waiting.lost_bytes == 0
-              ? "whatever they took after they last told their offset"
-              : std::to_string(*waiting.lost_bytes) + " bytes of writes, and whatever they took since";
+    return text + "The missing servers hold no data";
+  text += "Data that only the missing servers have is lost: ";
+  text += !waiting.lost_bytes        ? "the amount is unknown"
+          : *waiting.lost_bytes == 0 ? "any writes that they accepted after they last reported their offset"
+                                     : std::to_string(*waiting.lost_bytes) +
+                                           " bytes of writes, and any that they have accepted since";
   if (waiting.two_primaries)
-    text += ". If they are only cut off, both sides take writes until they meet, and theirs are dropped";
+    text +=
+        ". If they are only cut off, the result is split brain: both sides accept writes until they "
+        "reconnect, and the writes of the missing servers are then dropped";
   return text;
 }
 

@@ -185,7 +185,7 @@ TEST_CASE("a shard that refuses every write is down, with what helps") {
   REQUIRE(verdict.findings.size() == 1);
   CHECK(summary(cluster, verdict) == "DOWN: writes are refused.");
   CHECK(what(cluster, verdict.findings[0])
-            .ends_with("10.0.0.2:6379 has used up its maxmemory, and may evict nothing (OOM)"));
+            .ends_with("10.0.0.2:6379 has reached maxmemory and cannot evict any keys (OOM)"));
   CHECK(remedy(cluster, verdict.findings[0]).find("-h 10.0.0.2 -p 6379 CONFIG SET maxmemory") !=
         std::string::npos);
 }
@@ -224,7 +224,7 @@ TEST_CASE("nobody is told to wait for the vote of a replica that is silent and h
   voters[2].answers = false;  // the witness
   CHECK(advice().starts_with("another server gets that vote"));
   std::swap(voters[1].answers, voters[2].answers);
-  CHECK(advice().starts_with("look again in 30 s; if it stays so, start 10.0.0.11:6379 again"));
+  CHECK(advice().starts_with("look again in 30 s; if nothing has changed, start 10.0.0.11:6379 again"));
 }
 
 TEST_CASE("what is down comes first, with the reason") {
@@ -257,8 +257,8 @@ TEST_CASE("what is down comes first, with the reason") {
     REQUIRE(verdict.level == Level::down);
     CHECK(verdict.findings[0].cause == Cause::writes_refused);
     CHECK(summary(cluster, verdict) == "DOWN: writes are refused.");
-    CHECK(remedy(cluster, verdict.findings[0]).find(", or go on without: valkey-cli -h 10.0.0.1 ") !=
-          std::string::npos);
+    CHECK(remedy(cluster, verdict.findings[0])
+              .find(", or accept writes with fewer replicas: valkey-cli -h 10.0.0.1 ") != std::string::npos);
   }
   SECTION("slots that nobody has, to the shard that has their keys, or to the smallest") {
     cluster.shards[0].slots &= ~slots_between(7, 9);
@@ -266,9 +266,9 @@ TEST_CASE("what is down comes first, with the reason") {
     const auto verdict = judge(cluster);
     CHECK(verdict.level == Level::down);
     REQUIRE(verdict.findings.size() == 1);
-    CHECK(what(cluster, verdict.findings[0]) == "slots 7-9 belong to nobody");
+    CHECK(what(cluster, verdict.findings[0]) == "slots 7-9 are not assigned to any shard");
     CHECK(remedy(cluster, verdict.findings[0]) ==
-          "give them to somebody: valkey-cli -h 10.0.0.2 -p 6379 CLUSTER ADDSLOTSRANGE 8 8; "
+          "assign them to a primary: valkey-cli -h 10.0.0.2 -p 6379 CLUSTER ADDSLOTSRANGE 8 8; "
           "valkey-cli -h 10.0.0.1 -p 6379 CLUSTER ADDSLOTSRANGE 7 7 9 9");
     cluster.learning = true;
     CHECK(remedy(cluster, verdict.findings[0]).find("ADDSLOTS") == std::string::npos);
@@ -297,9 +297,10 @@ TEST_CASE("servers that wait for a cluster are told how they get one, and get no
     REQUIRE(verdict.findings.size() == 1);
     return remedy(cluster, verdict.findings[0]);
   };
-  CHECK(advice() == "give them to a server: valkey-cli -h 10.0.0.1 -p 6379 CLUSTER ADDSLOTSRANGE 0 16383");
+  CHECK(advice() == "assign them to a server: valkey-cli -h 10.0.0.1 -p 6379 CLUSTER ADDSLOTSRANGE 0 16383");
   cluster.forms_with = 4;
-  CHECK(advice() == "they are dealt out as soon as 4 servers see each other: start those that are missing");
+  CHECK(advice() ==
+        "the slots are assigned as soon as 4 servers see each other: start those that are missing");
   cluster.forms_with = 0;
   cluster.shards.resize(1);
   cluster.shards[0].nodes.resize(1);
@@ -335,7 +336,7 @@ TEST_CASE("who hears from few others may itself be cut off, and is told nothing 
   CHECK(verdict.level == Level::down);
   REQUIRE(verdict.findings.size() == 1);
   CHECK(verdict.findings[0].cause == Cause::cut_off);
-  CHECK(remedy(cluster, verdict.findings[0]).starts_with("ask another one: valkey-cli -h 10.0.0.1 "));
+  CHECK(remedy(cluster, verdict.findings[0]).starts_with("ask another server: valkey-cli -h 10.0.0.1 "));
   cluster.shards[0].slots.reset(7);  // which it may not have heard of
   CHECK(judge(cluster).findings.size() == 1);
 
@@ -362,8 +363,8 @@ TEST_CASE("a shard without a majority says for whom it waits, and what going on 
   const auto text = status_text(cluster);
   CAPTURE(text);
   for (const auto* part :
-       {"-h 10.0.0.11 -p 6379 CLUSTER FAILOVER TAKEOVER\n", "10.0.0.11:6379 goes on with its 5 keys",
-        "lost: 300 bytes of writes", "both sides take writes",
+       {"-h 10.0.0.11 -p 6379 CLUSTER FAILOVER TAKEOVER\n", "10.0.0.11:6379 continues with its 5 keys",
+        "lost: 300 bytes of writes", "both sides accept writes",
         "10.0.0.1:6379, last seen 1970-01-01 00:00:48.000 (12 s ago), at offset 1000: 300 bytes more",
         "10.0.0.12:6379, not seen since the others started: it only votes"})
     CHECK(text.find(part) != std::string::npos);
@@ -432,9 +433,9 @@ TEST_CASE("a machine that has a primary and its replica is named") {
   REQUIRE(verdict.findings.size() == 1);
   CHECK(verdict.findings[0].place == "10.0.0.1");
   CHECK(what(cluster, verdict.findings[0]) ==
-        "all on 10.0.0.1 must not fail at once, or this is down: shard 1 (slots 0-5460)");
+        "losing all servers at 10.0.0.1 would take down shard 1 (slots 0-5460)");
   CHECK(remedy(cluster, verdict.findings[0]) ==
-        "keep a replica that can take over elsewhere for shard 1 (slots 0-5460)");
+        "in another location, run a replica that can take over shard 1 (slots 0-5460)");
 }
 
 TEST_CASE("a machine or a zone that has most votes of a shard is named, with what helps") {
@@ -448,15 +449,15 @@ TEST_CASE("a machine or a zone that has most votes of a shard is named, with wha
   SECTION("a third one is there") {
     cluster.shards[1].nodes[1].machine = cluster.shards[0].nodes[1].machine;
     CHECK(told() ==
-          "shard 1 (slots 0-5460) would keep a server with the data, and lose most votes: "
-          "votes move elsewhere within seconds, if servers there answer: look again");
+          "shard 1 (slots 0-5460) would keep a server with the data, but lose the quorum: "
+          "votes move within seconds if servers in other locations answer, so look again shortly");
   }
   SECTION("there are two zones") {
     for (auto& shard : cluster.shards) {
       shard.nodes[0].zone = "a";
       shard.nodes[1].zone = "b";
     }
-    CHECK(told().find("lose most votes: add an empty server in a third zone") != std::string::npos);
+    CHECK(told().find("lose the quorum: add an empty server in a third zone") != std::string::npos);
   }
   SECTION("there is one machine") {
     for (auto& shard : cluster.shards) {
