@@ -2,6 +2,7 @@
 """One data set from its first start on: it forms around the data that there is, is restored, and becomes a cluster."""
 import collections
 import concurrent.futures
+import re
 import shutil
 import threading
 
@@ -55,6 +56,32 @@ def test_it_forms_around_data_and_is_restored():
     shutil.copy(dump, empty.folder)
     data_set.start()
     wait_until(lambda: all(in_database(s, 5, "GET", "k") == "saved" for s in data_set.servers), "all have the backup")
+
+
+def test_the_status_names_a_remedy_if_the_last_voter_returns_without_its_disk():
+    """The others cannot tell whether that voter is still serving somewhere, so they have to wait."""
+    data = DataSet(3, 0, {"appendonly": "yes"}).start()
+    last, others = data.primary(), data.replicas()
+    last.call("SET", "k", "saved")
+    data.wait_replicated()
+    for server in others:
+        wait_until(lambda: server.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "it has written its file")
+        server.terminate()
+        server.wait_exit()
+        wait_until(lambda: last.fields("SWIM.CLUSTER", "INFO")["swim_shard_data_voters"] == "1", "the primary is the only voter")
+    last.lose()
+    shutil.rmtree(last.folder)
+    last.folder.mkdir()
+    for server in data.all:
+        server.start()
+
+    def remedy():
+        return re.search(r"lost for good: valkey-cli -h \S+ -p (\d+) (.*)", "\n".join(last.call("SWIM.STATUS")))
+
+    port, command = wait_until(remedy, "the status names a command", 60).groups()
+    next(server for server in others if server.port == int(port)).call(*command.split())
+    wait_until(lambda: all(in_database(server, 0, "GET", "k") == "saved" for server in data.all), "all have the data", 60)
+    says(last, "OK: any one server may fail")
 
 
 def test_an_arbiter_that_is_no_seed_does_not_stand_in_for_one():
