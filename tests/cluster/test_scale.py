@@ -245,13 +245,39 @@ def test_servers_that_were_removed_without_draining_restore_everything_when_they
     check_served(cluster, keys, 3)
 
 
-def test_a_lost_spare_does_not_matter_if_the_number_of_shards_stays():
-    cluster = pods(5, 4, 2)
-    spare = cluster[4].start()
-    wait_until(lambda: all(spare.id() in server.nodes() for server in cluster), "the spare has joined")
-    spare.kill()
+def test_lost_spares_matter_only_if_they_are_to_stay():
+    cluster = pods(6, 4, shards=2)
+    keys = load_keys([cluster[0].address], 300)
+    for spare in cluster[4:]:  # Together they would become a shard.
+        node = spare.start().id()
+        wait_until(lambda: all(node in server.nodes() for server in cluster[:4]), "the spare has joined", 60)
+        spare.terminate()
+        spare.wait_exit(90)
+        wait_until(lambda: all(server.nodes()[node].failed for server in cluster[:4]), "the spare has failed", 60)
     scale(cluster[0], "--shards", 2)
-    check("does not answer" in scale(cluster[0], "--shards", 1, "--patience", 3, code=1), "it matters for another number")
+    check("does not answer" in scale(cluster[0], "--shards", 3, "--patience", 0, code=1), "a third shard needs them")
+    scale(cluster[0], "--shards", 1)
+    cluster.kill(cluster[2:4])
+    check_served(cluster[:2], keys, 1)
+
+
+def test_a_new_server_takes_the_place_of_a_lost_spare_with_its_name():
+    cluster = pods(5, 2, shards=1)
+    node = cluster[2].start().id()
+    wait_until(lambda: all(node in server.nodes() for server in cluster[:2]), "the spare has joined", 60)
+    cluster[2].kill()
+    cluster[4].config["cluster-announce-hostname"] = cluster[2].config["cluster-announce-hostname"]
+    for server in cluster[3:]:
+        server.start()
+    scale(cluster[0], "--shards", 2)
+
+
+def test_a_lost_replica_of_a_set_does_not_matter_if_it_is_named():
+    data = DataSet(4, 0, config=NO_DELAY).start()
+    primary, (lost, leaving, _) = data.primary(), data.replicas()
+    lost.kill()
+    check("does not answer" in scale(primary, "--drain", address(leaving), "--patience", 0, code=1), "it may be meant to stay")
+    scale(primary, "--drain", address(leaving), address(lost))
 
 
 if __name__ == "__main__":

@@ -19,8 +19,12 @@ std::size_t shards_of_spare_servers(const Picture& picture, std::size_t shard_si
 }  // namespace
 
 std::set<ShardId> surplus_shards(const LocalNode& local, const Picture& picture) {
-  const auto servers = std::ranges::count_if(local.view.members(), [&](const auto& member) {
-    return !local.is_draining(member.first) && !local.says(member.first, &NodeInfo::arbiter);
+  const auto owners = local.shards_with_slots();
+  // A failed server counts only if it has a shard's data. Spares may have been removed for good without draining.
+  const auto servers = std::ranges::count_if(local.view.members(), [&](const auto& entry) {
+    const auto& [id, member] = entry;
+    const bool is_lost_spare = member.health == contract::Health::fail && !owners.contains(member.shard);
+    return !is_lost_spare && !local.is_draining(id) && !local.says(id, &NodeInfo::arbiter);
   });
   const auto most =
       static_cast<std::size_t>(std::max(local.settings.shards, servers / (1 + local.settings.replicas)));

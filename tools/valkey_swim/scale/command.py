@@ -11,7 +11,7 @@ from ..errors import ErrorReply, Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from ..progress import Progress
 from .dumps import clear_drained_servers, save_moved_keys
-from .plan import Plan, Refusal, make_plan, slot_work, work_left
+from .plan import Plan, Refusal, make_plan, slot_work, without_lost_servers, work_left
 from .servers import apply, check_room, check_settings, copy_functions
 from .survey import Survey, take_survey
 
@@ -55,7 +55,8 @@ class Scaling:
         self.has_begun = False
 
     def _pursue(self, survey: Survey) -> tuple[Plan, str]:
-        plan, access = make_plan(survey, self._shards, self._names), self._directory.access
+        survey, plan = without_lost_servers(survey, make_plan(survey, self._shards, self._names))
+        access = self._directory.access
         if silent := [server for server in survey.servers if not server.answers]:
             raise Failure(f"{silent[0].name} does not answer; start it, or if it is lost, run CLUSTER FORGET {silent[0].id}")
         if describe(plan) != self._goal:
@@ -75,14 +76,9 @@ class Scaling:
     def run(self, patience_s: float) -> Plan:
         """It gives up when the cluster has had no new shape for that long."""
         shapes, said, deadline, has_saved = set(), "", time.monotonic() + patience_s, False
-        changes_shards = False
         while True:
             try:
                 survey = take_survey(self._directory)
-                changes_shards |= self._shards != len(survey.shards)
-                # If the number of shards stays, lost spares do not matter. They may be pods that a rollback has removed.
-                if not changes_shards and not self._names:
-                    survey = survey.without_lost_spares()
                 if (shape := shape_of(survey)) not in shapes:
                     shapes.add(shape)
                     deadline = time.monotonic() + patience_s

@@ -50,7 +50,7 @@ def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
     others = sorted((server for server in survey.servers if server not in named and not server.is_arbiter), key=natural_order)
     wanted = shards * survey.copies_needed
     taken_back = [server.name for server in others[:wanted] if server.is_draining]
-    if taken_back and not all(server.is_draining for server in others[wanted:]):
+    if taken_back and not all(server.is_draining or server.has_failed for server in others[wanted:]):
         raise Refusal(f"this would move data back to the draining servers {', '.join(taken_back)}; "
                       "name the servers that should go with --drain")
     plan = Plan(shards, named + others[wanted:], others[:wanted])
@@ -93,6 +93,19 @@ def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
     return plan
 
 
+def without_lost_servers(survey: Survey, plan: Plan) -> tuple[Survey, Plan]:
+    """Leaves out the failed servers that have nothing to hand over, and that the plan does not need."""
+    members = [server for shard in survey.shards for server in shard.servers]
+    running = [server for server in plan.staying if not server.has_failed]
+    needed = members if len(running) >= plan.shards * survey.copies_needed else members + plan.staying
+    if survey.is_set:  # Its extra servers are replicas. One that is already draining may only be restarting.
+        primaries = [shard.primary for shard in survey.shards]
+        needed = [server for server in needed if server not in plan.drained or server.is_draining or server in primaries]
+    lost = [server for server in plan.drained + plan.staying if server.has_failed and server not in needed]
+    return survey.without(lost), plan._replace(drained=[server for server in plan.drained if server not in lost],
+                                               staying=[server for server in plan.staying if server not in lost])
+
+
 def slot_work(survey: Survey, plan: Plan) -> str:
     moves = [move for shard in survey.shards for move in shard.moves]
     counts = sorted((shard.slots for shard in survey.shards), reverse=True)
@@ -114,6 +127,7 @@ def work_left(survey: Survey, plan: Plan) -> str:
     if text := slot_work(survey, plan):
         return text
     drained = {server.id for server in plan.drained}
+    remaining = {server.id for server in survey.servers} - drained
     for shard in survey.shards:
         if syncing := [server.name for server in shard.servers if not server.has_copy]:
             return f"Waiting for {', '.join(syncing)} to get the data"
@@ -124,7 +138,7 @@ def work_left(survey: Survey, plan: Plan) -> str:
             candidates = sum(server.may_be_primary and server.id not in drained for server in shard.servers)
             obstacle = f", but {NO_CANDIDATES}" if candidates < survey.candidates_needed else ""
             return f"Waiting for {', '.join(leaving)} to leave the shard{obstacle}"
-        if 2 * sum(voter not in drained for voter in shard.voters) <= len(shard.voters):
+        if 2 * sum(voter in remaining for voter in shard.voters) <= len(shard.voters):
             return f"Waiting for other servers to vote in the shard of {shard.servers[0].name}"
     if bound := [server.name for server in plan.drained if server.keys or server not in survey.spares]:
         return f"Waiting for {', '.join(bound)} to have no keys and no shard"

@@ -20,6 +20,7 @@ class Server(NamedTuple):
     keys: int
     has_copy: bool  # It is a primary that serves, or a replica that is in sync.
     has_own_hostname: bool
+    has_failed: bool
 
     @property
     def name(self) -> str:
@@ -36,7 +37,7 @@ class Shard(NamedTuple):
 
 class Survey(NamedTuple):
     shards: list[Shard]  # Only those with slots are listed.
-    servers: list[Server]  # Drained servers that have ended are left out.
+    servers: list[Server]  # Spares that have ended are left out if they were drained or have been replaced.
     settings: dict[str, str]  # They are those of one primary.
     warnings: list[str]
     spares: list[Server]  # Each is the only member and the only voter of a shard without slots.
@@ -64,9 +65,9 @@ class Survey(NamedTuple):
         """This many of those must be allowed to become the primary, because no others confirm writes."""
         return 1 + int(self.settings["swim.min-sync-replicas"])
 
-    def without_lost_spares(self) -> Survey:
-        members = {server.id for shard in self.shards for server in shard.servers}
-        return self._replace(servers=[server for server in self.servers if server.answers or server.id in members])
+    def without(self, servers: list[Server]) -> Survey:
+        shards = [shard._replace(servers=[one for one in shard.servers if one not in servers]) for shard in self.shards]
+        return self._replace(shards=shards, servers=[one for one in self.servers if one not in servers])
 
 
 def read_settings(connection: Connection) -> dict[str, str]:
@@ -77,7 +78,8 @@ def parse_shard(shard: dict[str, Any], addresses: dict[str, str], own_hostnames:
     servers = [
         Server(node["id"], addresses.get(node["id"], node["address"]), node.get("hostname", ""), node["answers"],
                node.get("arbiter", False), node.get("draining", False), not node.get("no_failover"), node.get("keys", 0),
-               node.get("serves") or node.get("in_sync", False), node.get("hostname") in own_hostnames)
+               node.get("serves") or node.get("in_sync", False), node.get("hostname") in own_hostnames,
+               node["health"] == "failed" and not node["answers"])
         for node in shard["nodes"]
     ]
     voters = [voter["id"] for voter in shard["voters"] if voter["role"] != "learner"]
@@ -94,6 +96,12 @@ def take_survey(directory: Directory) -> Survey:
     hostnames = collections.Counter(node.get("hostname") for shard in status["shards"] for node in shard["nodes"])
     own_hostnames = {name for name, count in hostnames.items() if name and count == 1}
     shards = [parse_shard(shard, addresses, own_hostnames) for shard in status["shards"]]
-    servers = [server for shard in shards for server in shard.servers if shard.slots or server.answers or not server.is_draining]
+    running = {server.hostname or server.address for shard in shards for server in shard.servers if server.answers}
+
+    def is_gone(server: Server) -> bool:
+        is_replaced = server.has_failed and (server.hostname or server.address) in running
+        return is_replaced or (server.is_draining and not server.answers)
+
+    servers = [server for shard in shards for server in shard.servers if shard.slots or not is_gone(server)]
     spares = [shard.servers[0] for shard in shards if not shard.slots and len(shard.servers) == len(shard.voters) == 1]
     return Survey([shard for shard in shards if shard.slots], servers, settings, status["warnings"], spares)
