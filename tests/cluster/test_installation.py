@@ -85,7 +85,7 @@ def test_the_tool_runs_from_the_package_under_all_its_names(package):
     root = new_folder()
     run(*(("dpkg-deb", "-x", deb, root) if package == "deb" else ("tar", "-xzf", archive, "-C", root)))
     equal(list(root.rglob("__pycache__")), [], "compiled files in the package")
-    for command in ("backup", "restore", "scale"):
+    for command in ("backup", "restore", "scale", "check-rollout"):
         usage = run(root / "usr/bin/valkey-swim", command, "--help", cwd=root)
         check(usage.startswith(f"usage: valkey-swim {command} "), usage)
     for command in ("status", "top", "metrics", "switch"):

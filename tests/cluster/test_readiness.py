@@ -1,9 +1,11 @@
 #!/usr/bin/python3
 """SWIM.READY holds a rollout back for as long as waiting helps, and never blocks a cold start."""
 import shutil
+import subprocess
 
 import pytest
 
+from backups import TOOL
 from clusters import Cluster
 from expect import check_error, equal, wait_until
 from harness import main
@@ -61,7 +63,7 @@ def test_a_rollout_without_volumes_that_waits_only_for_readiness_loses_nothing()
           [200, 200], "the keys of the primaries and of the replicas")
 
 
-def test_a_server_becomes_ready_while_the_others_have_yet_to_start():
+def test_a_server_becomes_ready_while_the_others_have_yet_to_start_unless_the_check_is_strict():
     new, restarted = DataSet(2, 1), DataSet(2, 1).start()
     (replica,) = restarted.replicas()
     for server in restarted.all:
@@ -69,6 +71,32 @@ def test_a_server_becomes_ready_while_the_others_have_yet_to_start():
     for server in new.servers[0], replica:
         server.start()
     wait_ready(new.servers[0], replica)
+    check_error(new.servers[0].ask("SWIM.READY", "STRICT"), "NOTREADY it has not found any other server")
+    check_error(replica.ask("SWIM.READY", "STRICT"), "NOTREADY its shard has no quorum")
+    check_error(replica.ask("SWIM.READY", "STRICTLY"), "ERR syntax error")
+    new.start()
+    wait_until(lambda: all(server.call("SWIM.READY", "strict") == "OK" for server in new.all), "all are ready", LIMIT_S)
+
+
+def test_the_tool_objects_if_a_rollout_would_stop_the_only_copy_before_its_replica_is_back():
+    servers = DataSet(2, 1).start()
+    primary, (replica,) = servers.primary(), servers.replicas()
+
+    def wait_for_answer(code, text):
+        def is_given():
+            done = subprocess.run([TOOL, "check-rollout", f"{primary.host}:{primary.port}"], capture_output=True, text=True)
+            return done.returncode == code and text in done.stdout
+
+        wait_until(is_given, f"the tool says: {text}", LIMIT_S)
+
+    primary.call("CONFIG", "SET", "cluster-announce-hostname", "db-10.db")
+    replica.call("CONFIG", "SET", "cluster-announce-hostname", "db-9.db")
+    wait_until(lambda: all(name in primary.call("SWIM.STATUS", "JSON") for name in ("db-9.db", "db-10.db")), "both have names")
+    wait_for_answer(0, "may begin")
+    replica.kill()
+    wait_for_answer(1, "db-10 has the only copy of its shard, and could be replaced before db-9 has one")
+    primary.call("CONFIG", "SET", "cluster-announce-hostname", "db-8.db")
+    wait_for_answer(0, "may begin")
 
 
 def test_a_user_who_may_see_cluster_info_may_ask():

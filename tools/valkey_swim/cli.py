@@ -24,6 +24,7 @@ COMMANDS = {
     "metrics": Command(".metrics.command", "metrics", "serve the metrics of the whole cluster to Prometheus"),
     "switch": Command(".switch.command", "switch", "guide the migration from a native cluster or from Sentinel, and back"),
     "scale": Command(".scale.command", "scale", "change the number of shards, or drain servers before they are removed"),
+    "check-rollout": Command(".scale.rollout", "check_rollout", "check that a rollout would not stop a shard's only copy"),
     "backup": Command(".backup.command", "backup", "save all shards as they were at one moment"),
     "restore": Command(".backup.command", "restore", "load a backup into a cluster of any shape"),
 }

@@ -11,6 +11,8 @@ namespace {
 
 bool is_present(const Node& node) { return node.health == contract::Health::ok; }
 
+bool is_in_sync(const Node& node) { return node.facts && node.facts->in_sync; }
+
 bool is_served(const Shard& shard) {
   const Node* primary = shard.primary();
   return shard.slots.any() && primary != nullptr && primary->facts && primary->facts->serves;
@@ -48,9 +50,26 @@ std::string why_shard_has_one_copy(const Cluster& cluster) {
     if (!is_served(shard)) continue;
     const auto replicas = std::span(shard.nodes).subspan(1);
     const auto answers = [](const Node& node) { return node.facts.has_value(); };
-    const auto is_in_sync = [](const Node& node) { return node.facts && node.facts->in_sync; };
     if (std::ranges::any_of(replicas, answers) && std::ranges::none_of(replicas, is_in_sync))
       return "no replica of " + shard_name(cluster, shard) + " is in sync yet";
+  }
+  return "";
+}
+
+std::string why_isolated(const Cluster& cluster, const Node& self) {
+  if (cluster.shards.size() == 1 && cluster.shards.front().nodes.size() == 1)
+    return "it has not found any other server";
+  return self.facts->majority ? "" : "its shard has no quorum";
+}
+
+// The next server that the rollout stops may be in any shard.
+std::string why_copies_are_missing(const Cluster& cluster, std::size_t wanted_replicas) {
+  for (const Shard& shard : cluster.shards) {
+    if (shard.slots.none()) continue;
+    if (!is_served(shard)) return shard_name(cluster, shard) + " is not served";
+    const auto replicas = std::span(shard.nodes).subspan(1);
+    if ((wanted_replicas > 0 || !replicas.empty()) && std::ranges::none_of(replicas, is_in_sync))
+      return shard.primary()->address + " has the only copy of " + shard_name(cluster, shard);
   }
   return "";
 }
@@ -70,7 +89,8 @@ std::string Readiness::why_behind(const Shard& shard, const Node& self) {
 
 std::string Readiness::why_not(const Cluster& cluster, const Candidate& candidate) {
   std::string reason = find_reason(cluster, candidate);
-  has_been_ready_ |= reason.empty();
+  has_strict_probe_ |= candidate.is_strict;
+  if (candidate.is_strict || !has_strict_probe_) has_been_ready_ |= reason.empty();
   return reason;
 }
 
@@ -85,7 +105,10 @@ std::string Readiness::find_reason(const Cluster& cluster, const Candidate& cand
   });
   std::string reason =
       shard.slots.any() ? why_behind(shard, *self) : why_unplaced(cluster, *self, candidate.wanted_replicas);
-  if (reason.empty() && !has_been_ready_) reason = why_shard_has_one_copy(cluster);
+  if (reason.empty() && candidate.is_strict) reason = why_isolated(cluster, *self);
+  if (reason.empty() && !has_been_ready_)
+    reason = candidate.is_strict ? why_copies_are_missing(cluster, candidate.wanted_replicas)
+                                 : why_shard_has_one_copy(cluster);
   if (!reason.empty() || !candidate.is_settling) return reason;
   const Verdict verdict = judge(cluster);
   return verdict.level >= Level::risk ? "it has just started, and the status is " + summary(cluster, verdict)

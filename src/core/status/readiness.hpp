@@ -1,5 +1,5 @@
-// Whether a rollout may move on from a server to the next one. A server is unready only while waiting can help. It never waits without
-// a limit for servers that are absent, because in a cold start they may be started only after this one is ready.
+// Whether a rollout may move on from a server to the next one. A server is unready only while waiting can help. Only a strict check
+// waits without a limit for servers that are absent, because in a cold start they may be started only after this one is ready.
 #pragma once
 
 #include <cstddef>
@@ -18,6 +18,7 @@ struct Candidate {
   NodeId id;
   bool is_settling = false;
   std::size_t wanted_replicas = 0;  // A server without data is made a replica of a shard that has fewer.
+  bool is_strict = false;
 };
 
 class Readiness {
@@ -34,6 +35,7 @@ class Readiness {
   // It has seen its primary serve, and had not caught up. If that primary falls silent, this is no cold start.
   bool is_behind_ = false;
   bool has_been_ready_ = false;
+  bool has_strict_probe_ = false;  // If so, an OK for a plain check must not release the rollout.
 };
 
 }  // namespace vswim::core::status

@@ -58,7 +58,7 @@ void Requests::reply(const Queue& queue, const Round& round) {
   }
   const auto cluster = gather(parts_, round.facts, round.number != 0);
   for (const auto& one : round.clients) {
-    out_.reply(one.ticket, queue.topic == Topic::readiness ? readiness(cluster)
+    out_.reply(one.ticket, queue.topic == Topic::readiness ? readiness(cluster, one.is_strict)
                            : one.wants_json                ? Reply::bulk(status_json(cluster))
                                                            : text_reply(status_text(cluster), one.is_plain));
   }
@@ -66,12 +66,12 @@ void Requests::reply(const Queue& queue, const Round& round) {
 
 bool Requests::is_settling() const { return !loaded_at_ || now_ < *loaded_at_ + settling_time; }
 
-Reply Requests::readiness(const Cluster& cluster) {
+Reply Requests::readiness(const Cluster& cluster, bool is_strict) {
   const Settings& settings = parts_.local.settings;
   const std::size_t wanted = cluster.policy.has_one_shard ? std::numeric_limits<std::size_t>::max()
                              : settings.shards > 0        ? static_cast<std::size_t>(settings.replicas)
                                                           : 0;
-  const std::string reason = judge_.why_not(cluster, {view_.self(), is_settling(), wanted});
+  const std::string reason = judge_.why_not(cluster, {view_.self(), is_settling(), wanted, is_strict});
   return reason.empty() ? Reply::ok() : Reply::error("NOTREADY " + reason);
 }
 
@@ -120,7 +120,13 @@ void Requests::status_command(const Invocation& call) {
   add(status_, call, {call.ticket, wants_json, call.caller.resp < 3});
 }
 
-void Requests::ready_command(const Invocation& call) { add(readiness_, call, {call.ticket}); }
+void Requests::ready_command(const Invocation& call) {
+  const auto& a = call.arguments;
+  const bool is_strict = a.size() == 2 && equal_ignoring_case(a[1], "strict");
+  if (a.size() > 1 && !is_strict)
+    return out_.refuse(call.ticket, "ERR syntax error, only STRICT may follow READY");
+  add(readiness_, call, {.ticket = call.ticket, .is_strict = is_strict});
+}
 
 void Requests::events_command(const Invocation& call) {
   Client client{call.ticket, false, call.caller.resp < 3};

@@ -24,6 +24,7 @@ class Requests : Component {
     bool wants_json = false;
     bool is_plain = false;                      // Its protocol has no text that a terminal prints as it is.
     std::size_t count = EventRing::events_max;  // of events
+    bool is_strict = false;
   };
   struct Round {
     std::vector<Client> clients;
@@ -44,7 +45,7 @@ class Requests : Component {
   void step(Queue& queue);
   std::set<NodeId> audience(Topic topic) const;
   bool is_settling() const;
-  Reply readiness(const Cluster& cluster);
+  Reply readiness(const Cluster& cluster, bool is_strict);
 
   Components& parts_;
   Queue status_{Topic::status}, readiness_{Topic::readiness}, events_{Topic::events};

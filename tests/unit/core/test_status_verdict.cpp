@@ -619,3 +619,18 @@ TEST_CASE("a new server waits for a replica of another shard that is catching up
   CHECK(veteran.why_not(cluster, server).empty());
   CHECK(newcomer.why_not(cluster, server).starts_with("no replica of shard 3"));
 }
+
+TEST_CASE("a strict check holds a new server back while any shard has only one copy") {
+  Cluster cluster = healthy();
+  const Candidate strict{.id = cluster.shards[0].nodes[1].id, .is_strict = true};
+  Readiness veteran, newcomer;
+  CHECK(veteran.why_not(cluster, strict).empty());
+  fail(cluster, 2, 1);
+  CHECK(veteran.why_not(cluster, strict).empty());
+  CHECK(newcomer.why_not(cluster, strict).find("has the only copy of shard 3") != std::string::npos);
+  CHECK(newcomer.why_not(cluster, {strict.id}).empty());
+  CHECK_FALSE(newcomer.why_not(cluster, strict).empty());
+  fail(cluster, 2, 0);
+  CHECK(newcomer.why_not(cluster, strict).ends_with("is not served"));
+  CHECK(newcomer.why_not(healthy(), strict).empty());
+}
