@@ -150,13 +150,7 @@ spec:
           # is replaced by its replica, and one that loads its data must not be killed.
           readinessProbe:
             exec:
-              # These pods start together, so one that is alone or has no quorum must stop the rollout too.
-              command:
-                - sh
-                - -ec
-                - |
-                  valkey-cli -e SWIM.READY
-                  if valkey-cli CLUSTER INFO | grep -w -e cluster_known_nodes:1 -e swim_shard_majority:no; then exit 1; fi
+              command: [valkey-cli, -e, SWIM.READY, STRICT]
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:

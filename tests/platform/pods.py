@@ -5,7 +5,7 @@ import json
 import os
 import shlex
 
-from control_plane import SOCKET
+from control_plane import NODE, SOCKET
 from deployment import LIMIT_S, Deployment
 from expect import wait_until
 
@@ -41,8 +41,8 @@ class Pods(Deployment):
     def keeper_log(self, pod):
         return self.kubectl(f"logs {pod} -c keeper")
 
-    def secret(self, key):
-        return base64.b64decode(self.get("secret/valkey-secret")["data"][key]).decode()
+    def secret(self, key, name="valkey-secret"):
+        return base64.b64decode(self.get(f"secret/{name}")["data"][key]).decode()
 
     def identities(self):
         """These change when a pod is replaced or a container restarts."""
@@ -90,6 +90,28 @@ class Pods(Deployment):
         self.kubectl(f"delete pods --grace-period 1 {' '.join(names)}")
         for pod in names:
             self.wait_for_another(pod, old[pod])
+
+    @contextlib.contextmanager
+    def absent(self, pod):
+        """The pod ends, and the next one cannot start meanwhile, because its sidecar has an image that does not exist."""
+        self.kubectl(f"cordon {NODE}")
+        try:
+            self.kubectl(f"delete pod {pod}")
+            spoil = f"kubectl -n {self.namespace} set image pod/{pod} keeper=localhost/missing"
+            wait_until(lambda: self.machine.succeeds(spoil), f"there is a new {pod}", LIMIT_S, 1)
+        finally:
+            self.kubectl(f"uncordon {NODE}")
+        wait_until(lambda: self.container(pod), f"{pod} is on the node", LIMIT_S, 1)
+        yield
+        self.kubectl(f"delete pod {pod} --wait=false")
+
+    def uptime(self, pod):
+        """Raises ValueError while the server does not answer."""
+        info = self.machine.attempt(f"kubectl -n {self.namespace} exec {pod} -c valkey -- {self.cli} INFO server").stdout
+        return int(info.partition("uptime_in_seconds:")[2].partition("\n")[0])
+
+    def wait_for_uptime(self, pod, seconds):
+        wait_until(lambda: self.uptime(pod) >= seconds, f"the server of {pod} has run for {seconds} s", LIMIT_S, 1)
 
     def try_eviction(self, pod):
         eviction = json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}})

@@ -1,4 +1,6 @@
 """helm upgrade and helm rollback change the number of pods, under writers whose writes are confirmed."""
+import pytest
+
 from expect import check, equal, wait_until
 from pods import CHART
 from writing import writing
@@ -47,6 +49,20 @@ def test_replicas_of_a_set(pods):
         writers.survive("from three servers to five and back")
     wait_forgotten(pods, 3)
     check_not_restarted(pods, before)
+
+
+@pytest.mark.parametrize("values, smaller", [({"shards": 3, "replicas": 1}, {"shards": 2}),
+                                             ({"mode": "set", "replicas": 3}, {"replicas": 2})], ids=["cluster", "set"])
+def test_a_pod_that_was_removed_undrained_does_not_block_scaling(pods, values, smaller):
+    """This happens to a pod that joins while a scale-up is being rolled back."""
+    pods.install(values | {"metrics": {"enabled": False}})
+    count = len(pods.identities())
+    for replicas in (count + 1, count):
+        pods.kubectl(f"scale statefulset/valkey --replicas {replicas}")
+        pods.wait_ready()
+    with writing(pods.machine, f"{pods.host}:6379", password=pods.secret("password")):
+        pods.upgrade(smaller)
+        pods.wait_whole(smaller.get("shards", 1), (values | smaller)["replicas"])
 
 
 def test_no_pod_is_removed_if_the_data_does_not_fit(pods):

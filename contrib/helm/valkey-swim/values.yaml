@@ -45,7 +45,7 @@ persistence:
   storageClass: ""
 
 # The name of a Secret of your own, with the keys cluster-secret, password, and password-USER for each user (including "metrics").
-# If this is empty, the chart generates these keys and keeps them across upgrades.
+# If this is empty, the chart generates them and keeps them across upgrades, with a separate Secret for each of auth.users.
 existingSecret: ""
 auth:
   # Whether clients need a password. Fixed.
@@ -72,7 +72,8 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
-# A primary waits up to 60 s for a replica that is still syncing, after up to 60 s for its own append-only file.
+# A primary waits up to 60 s for a replica that is still syncing, after up to 60 s for its own append-only file or,
+# without volumes, for a replica to connect.
 terminationGracePeriodSeconds: 150
 clusterDomain: cluster.local
 

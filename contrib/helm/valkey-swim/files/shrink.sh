@@ -1,11 +1,12 @@
-# Drains the servers whose pods an upgrade or a rollback is about to remove, and refuses one that would lose data.
-# Arguments are options for TLS.
-# The running servers are asked which those are, because a rollback runs this hook as it was rendered for an earlier revision.
+# Drains the servers whose pods an upgrade or a rollback is about to remove, and refuses one that could stop the only copy
+# of a shard. Arguments are options for TLS.
+# It asks the running servers which pods exist, because a rollback runs this hook as it was rendered for an earlier revision.
 set -eu
 
 if [ "$MODE" = set ]; then command=SWIM.CLUSTER; else command=CLUSTER; fi
+addresses=$(getent ahosts "$SERVICE" | cut -d ' ' -f 1 | sort -u)
 nodes=$(
-  for address in $(getent ahosts "$SERVICE" | cut -d ' ' -f 1 | sort -u); do
+  for address in $addresses; do
     timeout 10 valkey-cli -e -h "$address" "$@" $command NODES || true
   done | grep -F ".$SERVICE"
 ) || {
@@ -14,35 +15,27 @@ nodes=$(
   exit 1
 }
 
-# Kubernetes replaces the pod with the highest number first, even if one with a lower number is down.
-if [ "$VOLUMES" = false ]; then
-  valkey-swim status "$SERVICE:6379" --json "$@" | python3 -c '
-import json, sys
-pod = lambda node: node["hostname"].partition(".")[0]
-number = lambda node: int(pod(node).rpartition("-")[2])
-for shard in json.load(sys.stdin)["shards"]:
-    copies = [node for node in shard["nodes"] if node.get("serves") or node.get("in_sync")]
-    absent = [node for node in shard["nodes"] if len(copies) == 1 and number(node) < number(copies[0])]
-    if shard["slot_count"] and absent:
-        sys.exit(f"{pod(copies[0])} has the only copy of its shard, and could be replaced before {pod(absent[0])} has one. "
-                 "Get that pod running first, or make a backup and use --no-hooks.")
-'
-fi
+valkey-swim check-rollout $(printf '%s:6379 ' $addresses) "$@" || {
+  echo "Get all pods running first. If that takes this upgrade, make a backup, keep the number of pods and use --no-hooks."
+  exit 1
+}
 
-# A failed server without slots has nothing to give away.
-names=$(echo "$nodes" | grep -v -E '[ ,]fail[ ,].*connected *$' | cut -d ' ' -f 2 | cut -d , -f 2 | sort -u)
+# A failed server without slots has nothing to give away. If it is a replica, the tool still has to know that it is not to stay.
+names_without() { echo "$nodes" | grep -v -E "$1[ ,].*connected *$" | cut -d ' ' -f 2 | cut -d , -f 2 | sort -u; }
 surplus=
-for name in $names; do
+has_work=false
+for name in $(names_without master,fail); do
   pod=${name%%.*}
   if [ "${pod##*-}" -ge "$PODS" ]; then
     surplus="$surplus $name"
+    if names_without ,fail | grep -q -x -F "$name"; then has_work=true; fi
   elif [ "$MODE" = set ]; then
     # An upgrade that has failed may have drained it. In a cluster, the Job "grow" undoes that.
     timeout 10 valkey-cli -h "$name" "$@" CONFIG SET swim.drain no >/dev/null || true
   fi
 done
 
-if [ -z "$surplus" ]; then
+if ! $has_work; then
   echo "No pod is removed."
 elif [ "$MODE" = set ]; then
   exec valkey-swim scale "$SERVICE:6379" --patience "$PATIENCE" "$@" --drain $surplus

@@ -58,10 +58,11 @@
 {{- fail (printf "The Secret %s is missing. Create it again from the files in /etc/swim of a running pod." $wanted) }}
 {{- end }}
 {{- range .running.spec.template.spec.volumes }}
-{{- if and (eq .name "secret") (ne .secret.secretName $wanted) }}
-{{- $before := lookup "v1" "Secret" $.root.Release.Namespace .secret.secretName | dig "data" "cluster-secret" "" }}
+{{- if eq .name "secret" }}
+{{- $used := (first .projected.sources).secret.name }}
+{{- $before := lookup "v1" "Secret" $.root.Release.Namespace $used | dig "data" "cluster-secret" "" }}
 {{- if and $before (ne $before (lookup "v1" "Secret" $.root.Release.Namespace $wanted | dig "data" "cluster-secret" "")) }}
-{{- fail (printf "The Secret %s must exist, with the same cluster-secret as %s, which the running servers use." $wanted .secret.secretName) }}
+{{- fail (printf "The Secret %s must exist, with the same cluster-secret as %s, which the running servers use." $wanted $used) }}
 {{- end }}
 {{- end }}
 {{- end }}

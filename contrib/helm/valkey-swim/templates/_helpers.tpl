@@ -11,6 +11,16 @@
 {{ .Values.existingSecret | default (printf "%s-secret" (include "valkey-swim.name" .)) }}
 {{- end }}
 
+{{/* The generated Secret of each user, as YAML. No release has a dot in its name, so two releases never share one. */}}
+{{- define "valkey-swim.userSecrets" -}}
+{{- if not .Values.existingSecret }}
+{{- range $user, $_ := .Values.auth.users }}
+{{- $isValidName := regexMatch "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$" $user }}
+{{ quote $user }}: {{ include "valkey-swim.name" $ }}-user.{{ $isValidName | ternary $user (sha256sum $user | trunc 16) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- define "valkey-swim.pods" -}}
 {{ mul (eq .Values.mode "set" | ternary 1 .Values.shards) (add1 .Values.replicas) }}
 {{- end }}

@@ -50,7 +50,6 @@ spec:
           env:
             - {name: SERVICE, value: {{ include "valkey-swim.host" . }}}
             - {name: MODE, value: {{ .Values.mode }}}
-            - {name: VOLUMES, value: "{{ .Values.persistence.enabled }}"}
             - {name: SHARDS, value: "{{ int .Values.shards }}"}
             - {name: PODS, value: "{{ include "valkey-swim.pods" . }}"}
             - {name: PATIENCE, value: "{{ int .Values.scaling.patienceSeconds }}"}

@@ -86,15 +86,7 @@ spec:
           # There is no liveness probe: a replica takes over from a server that hangs, and one that loads data must not be killed.
           readinessProbe:
             exec:
-              # SWIM.READY stops waiting for absent servers after 20 s, to allow an ordered start. These pods start together, so
-              # one that is alone or has no quorum is misconfigured or cut off, and must stop the rollout.
-              command:
-                - sh
-                - -ec
-                - |
-                  {{ $cli }} -e SWIM.READY
-                  if {{ $cli }} {{ eq .Values.mode "set" | ternary "SWIM.CLUSTER" "CLUSTER" }} INFO |
-                    grep -w -e cluster_known_nodes:1 -e swim_shard_majority:no; then exit 1; fi
+              command: {{ printf "%s -e SWIM.READY STRICT" $cli | splitList " " | toJson }}
             periodSeconds: 5
             timeoutSeconds: 5
           lifecycle:
@@ -106,7 +98,12 @@ spec:
                   - "60"
                   - sh
                   - -c
-                  - while {{ $cli }} INFO persistence | grep -q aof_rewrite_in_progress:1; do sleep 1; done
+                  - |
+                    while {{ $cli }} INFO persistence | grep -q aof_rewrite_in_progress:1; do sleep 1; done
+                    {{- if and (not .Values.persistence.enabled) (int .Values.replicas) }}
+                    # The only copy of a shard would end with this pod. Once a replica connects, the server waits for its sync.
+                    while {{ $cli }} INFO replication keyspace | grep -qz 'role:master.*connected_slaves:0.*keys='; do sleep 1; done
+                    {{- end }}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/valkey, readOnly: true}
@@ -118,7 +115,13 @@ spec:
         - name: config
           configMap: {name: {{ $name }}-config}
         - name: secret
-          secret: {secretName: {{ include "valkey-swim.secretName" . | quote }}, defaultMode: 0440}
+          projected:
+            defaultMode: 0440
+            sources:
+              - secret: {name: {{ include "valkey-swim.secretName" . | quote }}}
+              {{- range $user, $secret := include "valkey-swim.userSecrets" . | fromYaml }}
+              - secret: {name: {{ $secret }}, items: [{key: password, path: password-{{ $user }}}]}
+              {{- end }}
         - name: keeper
           emptyDir: {medium: Memory, sizeLimit: 1Mi}
         - name: run
