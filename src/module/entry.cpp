@@ -183,14 +183,13 @@ std::int64_t lease_until_ns() {
 bool may_load(Ctx* ctx, std::string& error) {
   const int flags = loaded->api.GetContextFlags(ctx);
   if ((flags & context_flag::cluster) != 0) {
-    error = "cluster-enabled is yes: this module brings the cluster itself, set cluster-enabled no";
+    error = "cluster-enabled is yes, but this module replaces native cluster mode; set cluster-enabled no";
     return false;
   }
   if ((flags & context_flag::server_startup) == 0) {
     error =
         "load the module when the server starts (loadmodule in the configuration or --loadmodule), not by "
-        "MODULE "
-        "LOAD: clients that are connected already would pass unchecked";
+        "MODULE LOAD: clients that are already connected would bypass the module's checks";
     return false;
   }
   return true;
@@ -214,8 +213,8 @@ void try_order(Ctx* ctx) {
   host().clients().compares_addresses = has_layout;
   if (!has_layout)
     host().log().warning(
-        "on this server, do not load other modules that reply from threads: their calls cannot be told from "
-        "clients");
+        "on this server, do not load other modules that reply from threads: their calls cannot be "
+        "distinguished from client requests");
 }
 
 bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string& error) {
@@ -238,7 +237,7 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
       loaded->host->create_commands(ctx, order) && create_all_command(api, ctx, all_command);
   if (has_commands) try_order(ctx);
   if (!has_commands || !subscribe(ctx)) {
-    error = "the server refused a command, an event or the command filter";
+    error = "the server refused to register a command, an event or the command filter";
     return false;
   }
   if (api.ExportSharedAPI) {

@@ -55,7 +55,7 @@ class SelfTest {
     if (commands_.size() == 0) {
       return *api_.names.of("command") == '\0'
                  ? disabled("COMMAND")
-                 : "COMMAND cannot be called, its name is not found" + where_names_are();
+                 : "COMMAND cannot be called, because its name is not found" + where_names_are();
     }
     if (const std::string names = nameless(); !names.empty())
       return "rename-command has given other names to " + names + ", which are not found" + where_names_are();
@@ -64,18 +64,19 @@ class SelfTest {
     for (const auto& text : {shape_of_commands(), fields(), filter(puts_ping_first)}) {
       if (!text.empty()) add(lacks, text);
     }
-    return lacks.empty() ? lacks : "this server is not as the module needs it, it lacks " + lacks;
+    return lacks.empty() ? lacks : "this server is incompatible with the module, because it lacks " + lacks;
   }
 
  private:
   std::string where_names_are() const {
     if (!unread_.empty()) return ": the configuration file " + unread_ + " cannot be read";
-    return " in the configuration file or on the command line (from standard input they cannot be known)";
+    return " in the configuration file or on the command line (the module cannot read a configuration that "
+           "came from standard input)";
   }
 
   static std::string disabled(const std::string& names) {
     return "rename-command disables " + names +
-           ", which the module needs: give a secret name instead, or forbid it to users by ACL rules";
+           ", which the module needs: use a secret name instead, or restrict access with ACL rules";
   }
 
   bool has(std::string_view name) const {
@@ -117,7 +118,8 @@ class SelfTest {
     }
     if (!missing.empty()) return disabled(missing);
     if (!renamed.empty())
-      return "rename-command renames " + renamed + ": servers use that among themselves, by its own name";
+      return "rename-command renames " + renamed +
+             ": commands that servers send to each other must keep their original names";
     return {};
   }
 

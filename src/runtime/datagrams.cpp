@@ -97,7 +97,7 @@ std::string bind_error(const Address& local, const std::string& protocol, int co
                                    : local.ip_text()) +
                     " for " + use.purpose + ": " + std::strerror(code);
   if (code == EADDRINUSE)
-    return what + "; stop whoever has it (ss -lntup shows it) or set another " + use.setting;
+    return what + "; stop the process that uses it (ss -lntup shows it) or set another " + use.setting;
   if (code == EACCES) return what + "; ports below 1024 need privileges, set another " + use.setting;
   if (code == EADDRNOTAVAIL) return what + "; no interface has this address, correct the bind setting";
   return what;

@@ -73,8 +73,9 @@ bool Driver::open(std::string& error) {
                   : provider::Provider::start(settings_.provider, contents, now, settings_.seed, error);
   if (!provider_) return false;
   if (file->torn_bytes() > 0) {
-    mailbox_.post({}, {{NoteLevel::notice, "cut " + std::to_string(file->torn_bytes()) +
-                                               " bytes of a torn last record off " + settings_.state_file}});
+    mailbox_.post(
+        {}, {{NoteLevel::notice, "removed " + std::to_string(file->torn_bytes()) +
+                                     " bytes of an incomplete last record from " + settings_.state_file}});
   }
   sender_ = make_sender();
   disk_ = std::make_unique<DiskWriter>(
@@ -292,7 +293,9 @@ void Driver::carry_out(provider::Output output) {
     mailbox_.publish_identity(published_node_, published_shard_);
   }
   if (!mailbox_.post(std::move(output.events), std::move(output.notes))) {
-    halt("Core took no events for so long that they cannot be kept any more; this node must be restarted");
+    halt(
+        "the server's main thread has not processed cluster events for so long that their queue has "
+        "overflowed; this node must be restarted");
   }
 }
 

@@ -39,7 +39,7 @@ void Keeper::start(const Heir& heir) {
   while (!shared.watches && std::chrono::steady_clock::now() < limit) std::this_thread::sleep_for(start_poll);
   if (!shared.watches) {
     if (shared.process > 0) kill(shared.process, SIGKILL);
-    return fail("this kernel does not tell when the owner of a robust mutex ends");
+    return fail("this kernel does not report when the owner of a robust mutex exits");
   }
   stop_sharing(memory);
   shared_ = memory;
@@ -127,9 +127,9 @@ Note Keeper::introduction() const {
                            " tells the others at once when this server has died, and votes in its place";
   if (getpid() != 1) return {NoteLevel::notice, text};
   return {NoteLevel::warning, text +
-                                  ", if it can: the server is process 1 of its container, and with that one "
-                                  "all others end. Another process 1 is safer (docker run --init, "
-                                  "shareProcessNamespace in Kubernetes)"};
+                                  ". This may fail: the server is process 1 of its container, so the keeper "
+                                  "is killed when the server exits. It is safer to run an init program as "
+                                  "process 1 (docker run --init, shareProcessNamespace in Kubernetes)"};
 }
 
 int Keeper::process() const { return shared_ == nullptr ? 0 : shared_->process.load(); }

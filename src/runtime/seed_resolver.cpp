@@ -108,7 +108,7 @@ std::string SeedResolver::news() {
   told_ = lookup_.failures;
   return lookup_.failures.empty()
              ? "all names in swim.seeds resolve now"
-             : "swim.seeds: no address for " + lookup_.failures + "; asked again and again";
+             : "swim.seeds: no address for " + lookup_.failures + "; the lookup will be retried";
 }
 
 }  // namespace vswim::runtime

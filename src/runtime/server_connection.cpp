@@ -77,7 +77,7 @@ bool ServerConnection::secure(const std::string& host, const TlsSettings& settin
     const auto tried = tls_.shake_hands();
     if (tried.bytes > 0) return true;
     if (tried.wait == 0) return fail(tried.error);
-    if (!may_try_again(tried, deadline)) return fail("no TLS in time: is this its port for TLS?");
+    if (!may_try_again(tried, deadline)) return fail("the TLS handshake timed out: is this its TLS port?");
   }
 }
 
@@ -99,7 +99,7 @@ bool ServerConnection::read(core::Reply& reply, Instant deadline) {
   Transfer received{1};
   while (true) {
     auto parsed = core::parse_reply(buffer_);
-    if (parsed.state == State::bad) return fail("its answer is no reply of a server");
+    if (parsed.state == State::bad) return fail("its response is not a valid RESP reply");
     if (parsed.state == State::whole) {
       buffer_.erase(0, parsed.bytes);
       reply = std::move(parsed.reply);

@@ -35,7 +35,7 @@ SidecarLink::SidecarLink(std::string path, const NodeSettings& settings)
     : path_(std::move(path)), offer_(make_offer(settings)) {
   process_ = FileDescriptor(static_cast<int>(syscall(SYS_pidfd_open, getpid(), 0)));
   if (!process_.valid()) {
-    set_problem(with_errno("a sidecar needs pidfd_open of Linux 5.3"));
+    set_problem(with_errno("a sidecar needs pidfd_open, which requires Linux 5.3 or later"));
     return;
   }
   memory_file_ = FileDescriptor(memfd_create("swim-keeper", MFD_CLOEXEC));
@@ -57,7 +57,7 @@ void SidecarLink::connect() {
   if (!socket.valid()) return set_problem(with_errno("cannot connect to " + path_));
   // The memory holds the keys of the bus.
   if (!peer_is_same_user(socket.get()))
-    return set_problem("another user than the server's listens at " + path_);
+    return set_problem("a process of another user is listening at " + path_);
   const int files[] = {memory_file_.get(), process_.get()};
   if (!send_message(socket.get(), offer_, files)) return set_problem(with_errno("cannot send to " + path_));
   socket_ = std::move(socket);

@@ -157,9 +157,9 @@ bool StateFile::read_contents(std::string& error) {
   const auto records = wire::read_file(contents_);
   if (!records.ok) {
     error = "the state file " + path() + " " + records.error +
-            ". If a newer version of the module wrote it, start that one. Else move it away: the node then "
-            "starts with a new id and must be made to MEET again. Never put back an older copy: it has "
-            "forgotten what this node promised";
+            ". If a newer version of the module wrote it, start that version. Otherwise move it away: the "
+            "node then starts with a new id and must be added again with CLUSTER MEET. Never restore an "
+            "older copy: it lacks this node's latest votes, so data can be lost";
     return false;
   }
   size_ = contents_.size();
@@ -169,7 +169,7 @@ bool StateFile::read_contents(std::string& error) {
     torn_bytes_ = size_ - end_;
     size_ = end_;
     if (::ftruncate(file_.get(), static_cast<off_t>(records.valid_bytes)) != 0 || ::fsync(file_.get()) != 0) {
-      error = system_error("cannot cut the torn last record off " + path(), errno);
+      error = system_error("cannot remove the incomplete last record from " + path(), errno);
       return false;
     }
   }

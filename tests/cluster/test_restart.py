@@ -153,7 +153,7 @@ def test_a_restarted_replica_is_forced():
         (replica.folder / "nodes.conf.swim.marks").unlink(missing_ok=True)
         replica.start()
         if not NATIVE:
-            wait_until(lambda: "does not stand: no sync" in replica.log(), f"{replica} waits for a user", 60)
+            wait_until(lambda: "is not eligible for promotion: no sync" in replica.log(), f"{replica} waits for a user", 60)
         wait_until(lambda: "CLUSTER FAILOVER FORCE" in str(replica.ask("CLUSTER", "FAILOVER")), "the primary is down", 60)
         equal(replica.call("CLUSTER", "FAILOVER", "FORCE"), "OK", "FAILOVER FORCE")
         wait_until(lambda: replica.nodes()[replica.id()].is_primary, "it took over", 60)
@@ -351,7 +351,7 @@ def test_a_replica_that_never_synced():
     with Cluster(6, config=DUMPS).start() as cluster:
         cluster.create(replicas=1)
         expected = dumped(cluster)
-        refusal = "this replica does not stand: no sync"
+        refusal = "this replica is not eligible for promotion: no sync"
         (primary, (own,), _), (_, (moved,), _), _ = cluster.shards()
         own.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")  # a vote, and nobody to be promoted
         moved.config["masterauth"] = "wrong"

@@ -542,7 +542,7 @@ def test_a_lone_substitute_refuses_clients_until_it_hears_the_other_shards():
         for server in primary, other, witness:
             server.stop()
         wait_until(lambda: replica.role() == "master", "the replica substitutes", 60)
-        wait_until(lambda: "primary of shard" in replica.log().rpartition("founds a shard")[2], "it has its lease")
+        wait_until(lambda: "primary of shard" in replica.log().rpartition("creates a new shard")[2], "it has its lease")
         for _ in range(50):
             check(isinstance(replica.ask("GET", "b"), RespError), "cluster-require-full-coverage holds")
         other.cont()

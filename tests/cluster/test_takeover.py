@@ -206,7 +206,7 @@ def test_status_names_the_takeover_for_a_replica_without_a_copy_whose_primary_wa
         lose_with_data(replica, keeps_state_file=True)
         primary.lose()
         replica.start()
-        wait_until(lambda: "this replica does not stand" in replica.log(), "the replica knows of the loss", 60)
+        wait_until(lambda: "this replica is not eligible for promotion" in replica.log(), "the replica knows of the loss", 60)
         other.call("CLUSTER", "FORGET", lost)
         wait_until(lambda: lost not in replica.nodes(), "the primary is forgotten")
         follow_advice(other, replica)

@@ -136,7 +136,7 @@ void Election::step() {
   if (may_stand) {
     const auto obstacle = uses_.eligibility.why_not_succeed();
     if (std::exchange(s_.obstacle, obstacle) != obstacle && !obstacle.empty())
-      out_.warn("failover: this replica does not stand: " + obstacle);
+      out_.warn("failover: this replica is not eligible for promotion: " + obstacle);
     may_stand = obstacle.empty() && !uses_.last_writes.are_arriving();
   }
   if (holds<Proposing>(s_.phase)) return;  // The proposal may still be committed.

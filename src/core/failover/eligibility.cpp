@@ -100,12 +100,13 @@ std::string Eligibility::why_not_succeed() const {
   if (reason.empty() && awaits_newer_primary())
     return "it had no link to the primary, and gives it 3 s to come back";
   if (reason.empty() && lacks_confirmed())
-    return "it may lack writes that were confirmed to clients, and a node that has them may "
-           "come back; CLUSTER FAILOVER FORCE at this node goes on without them";
+    return "it may lack writes that were confirmed to clients, and a node that has them may come back; "
+           "CLUSTER FAILOVER FORCE on this node continues without them";
   if (reason.empty()) return "";
-  if (was_away(local_)) return "it was away while the lost primary served, and lacks what was written there";
+  if (was_away(local_))
+    return "it was away while the lost primary served, and lacks the writes of that period";
   if (has_usable_file() && now_ < s_.lost_since + return_time)
-    return "it has what it loaded from disk, and gives the primary 3 s to come back";
+    return "it has only the data that it loaded from disk, and gives the primary 3 s to come back";
   return reason;
 }
 

@@ -12,12 +12,14 @@ void Founder::found(bool by_user) {
   uses_.policy.keep_enabled(is_enabled);
   // The saved gossip of a demoted server may be older than its demotion.
   const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : uses_.policy.slots_to_carry();
-  const auto text = "this node founds a shard of its own with the " + std::to_string(slots.count()) +
-                    " slots of the old one. ";
+  const auto text =
+      "this node creates a new shard with the " + std::to_string(slots.count()) + " slots of the old one. ";
   out_.warn(by_user ? "failover: TAKEOVER without a majority: " + text +
-                          "What is left of that one is to follow; what only it has is lost"
+                          "Servers of the old shard that return become its replicas, and writes that only "
+                          "they have are lost"
                     : "failover: no majority, and swim.serve-without-majority is set: " + text +
-                          "If that one serves elsewhere, what is written here is dropped when they meet");
+                          "If the old shard is still serving elsewhere (split brain), the writes accepted "
+                          "here are dropped when the two sides reconnect");
   const auto since_ms = local_.unix_ms(std::min(now_, uses_.kinship.leaseless_since()));
   const bool was_primary = view_.primary_of(local_.shard()) == local_.self();
   const Founding founding{local_.shard(), engine_.offset,  since_ms, was_primary,
@@ -67,7 +69,7 @@ void Founder::join_winner() {
   const auto winner = uses_.kinship.winner();
   if (!winner) return;
   const bool by_user = uses_.kinship.winner_by_user().has_value();
-  uses_.rights.lose_lease(by_user ? "a user has founded another shard in place of this one"
+  uses_.rights.lose_lease(by_user ? "a user has created another shard in place of this one"
                                   : "another shard serves in place of this one");
   // Its founder names itself only while it is the only member.
   const auto* published = view_.shard(*winner);
@@ -75,7 +77,7 @@ void Founder::join_winner() {
       !view_.primary_of(*winner))
     return;
   out_.warn(local_.name_of(*winner) +
-            (by_user ? " was founded in place of this one by CLUSTER FAILOVER TAKEOVER"
+            (by_user ? " was created in place of this one by CLUSTER FAILOVER TAKEOVER"
                      : " serves in place of this one (swim.serve-without-majority)") +
             ": following it");
   // Only one server publishes the loss. It is the primary, if that is there.

@@ -26,7 +26,8 @@ void HandOver::on_fenced(const contract::Completed& done) {
 void HandOver::revert(const std::string& reason) {
   constexpr Duration retry_delay = milliseconds(200);
   if (!holds<Reverting>(s_.phase))
-    out_.warn("failover: no hand-over (" + reason + "), writing this node back as primary");
+    out_.warn("failover: no hand-over (" + reason +
+              "), so this node records itself as primary in the shard log again");
   s_.phase = Reverting{clock_.in(retry_delay)};
   proposer_.propose(local_.self(), [this](const contract::Completed& done) {
     if (!holds<Reverting>(s_.phase) || !succeeded(done) || is_fenced()) return;
@@ -40,7 +41,7 @@ std::string HandOver::why_given_up(const Attempt& attempt) const {
   constexpr Duration longest_silence = seconds(1);  // The replica repeats its request ten times as often.
   if (!view_.is_peer(attempt.successor)) return "the replica left the shard";
   if (!view_.is_alive(attempt.successor)) return "the replica failed";
-  if (initiator_.refuses(attempt.successor)) return "it is not wanted any more";
+  if (initiator_.refuses(attempt.successor)) return "the request was withdrawn";
   if (clock_.due(attempt.deadline)) return "it took too long";
   return clock_.due(attempt.heard_at + longest_silence) ? "the replica does not answer any more" : "";
 }

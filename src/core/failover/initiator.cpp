@@ -75,7 +75,7 @@ void Initiator::step_command() {
   if (local_.is_replica_role() || (commanded == nullptr && clock_.due(std::get<Aborted>(s_.command).until))) {
     s_.command = {};
   } else if (commanded != nullptr && clock_.due(commanded->deadline)) {
-    abort("timed out. CLUSTER FAILOVER FORCE at a replica does not wait for the data");
+    abort("timed out. CLUSTER FAILOVER FORCE on a replica promotes it without waiting for it to catch up");
   } else if (commanded != nullptr && clock_.every(request_interval, commanded->next_request)) {
     out_.send(commanded->successor, FailoverWish{local_.shard()});
   }

@@ -37,7 +37,7 @@ Reply ManualFailover::take_over_alone() {
   if (!obstacle.empty()) return Reply::error("ERR this node cannot become primary: " + obstacle);
   if (local_.is_stopping()) return Reply::error("ERR this node is shutting down");
   attempt_ = {local_.self(), 0, Instant::never(), Forcing{now_ + time_for_a_majority(settings_)}};
-  out_.notice("failover: a user says that the majority of this shard's voters is gone");
+  out_.notice("failover: a user requested TAKEOVER, checking whether this shard has lost its quorum");
   return Reply::ok();
 }
 
@@ -66,7 +66,7 @@ Reply ManualFailover::start(Mode mode) {
     attempt_->deadline = attempt_->deadline + settings_.lease_ttl * 2;
   }
   out_.notice(is_forced ? "failover: forced by a user, without asking the primary"
-                        : "failover: asked for by a user, asking the primary to hold its writes");
+                        : "failover: requested by a user, asking the primary to pause writes");
   return Reply::ok();
 }
 
@@ -86,7 +86,7 @@ void ManualFailover::on_busy_primary(const NodeId& primary) {
   const auto successor = best_successor(local_, std::move(ahead), false);
   if (!successor) return void(start(Mode::force));
   out_.notice("failover: the primary is busy, and " + local_.name_of(*successor) +
-              " has more of its data: asking that one");
+              " has more of its data, so that replica is asked to take over");
   attempt_.reset();
   out_.send(*successor, FailoverWish{local_.shard()});
 }

@@ -189,10 +189,9 @@ void Restart::step_asking(Asking& asking) {
   if (peer_is_loading_files(local_) && !has_everything(local_)) {
     asking.since = now_;
     asking.promised.clear();
-    asking.loading_note(
-        out_, NoteLevel::notice,
-        "restart: waiting for a replica that is loading its files, which may be newer. CLUSTER FAILOVER "
-        "FORCE at this node serves at once");
+    asking.loading_note(out_, NoteLevel::notice,
+                        "restart: waiting for a replica that is loading its files, which may be newer. "
+                        "CLUSTER FAILOVER FORCE on this node ends the wait");
   }
   const auto peers = whom_to_ask();
   ask(peers);
@@ -202,24 +201,24 @@ void Restart::step_asking(Asking& asking) {
   }
   const auto verdict = judge_restart(view);
   if (verdict == RestartVerdict::resume)
-    return resume(asking, s_.responses.empty() ? "no replica answers" : "no replica stands");
+    return resume(asking, s_.responses.empty() ? "no replica answers" : "no replica is taking over");
   if (verdict == RestartVerdict::stay_down && !std::exchange(s_.stays_down, true))
     out_.warn(
-        "restart: this node came back empty while a replica holds data but may not stand: the shard "
-        "stays down; fail over to that replica by hand");
+        "restart: this node came back empty and the replica that has the data may not take over "
+        "automatically, so the shard stays down; fail over to that replica manually");
   if (verdict != RestartVerdict::wait || !view.keeper_silent || !view.patience_over) return;
   const auto silent =
       joined(awaited_holders(), ", ", [&](const NodeId& node) { return local_.name_of(node); });
   asking.waiting_note(out_, NoteLevel::warning,
                       "restart: waiting for " + silent +
-                          ", which may have writes that were confirmed to clients and are not here. "
-                          "CLUSTER FAILOVER FORCE at this node serves without them");
+                          ", which may have writes that were confirmed to clients and that this node lacks. "
+                          "To serve without them, run CLUSTER FAILOVER FORCE on this node");
 }
 
 bool Restart::resume_by_force() {
   auto* asking = std::get_if<Asking>(&s_.phase);
   if (asking == nullptr || local_.is_replica_role() || !local_.leased()) return false;
-  resume(*asking, "a user says so");
+  resume(*asking, "forced by a user");
   return true;
 }
 

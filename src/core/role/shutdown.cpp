@@ -120,11 +120,13 @@ void Shutdown::choose() {
         engine_.replicas != 0 && std::ranges::any_of(local_.reachable_peers(), is_candidate);
     if (begins_to_await_sync() || (!somebody_lags && begins_to_empty())) return;
     if (engine_.replicas == 0) {
-      out_.warn("shutdown: no replica caught up in time, leaving the choice to failover");
+      out_.warn(
+          "shutdown: no replica caught up in time, so the choice of a successor is left to automatic "
+          "failover");
       return release();
     }
     if (std::exchange(attempt_->deadline, Instant::never()) != Instant::never()) {
-      out_.warn("shutdown: no replica has everything yet, waiting as long as the server does");
+      out_.warn("shutdown: no replica has all writes yet, waiting up to the server's shutdown-timeout");
       out_.allow_exit();
     }
   }
@@ -185,7 +187,7 @@ void Shutdown::cancel() {
                                             : changes_.rights.lose_lease("it was given back");
     out_.operate(contract::ResumeLease{});
   }
-  out_.warn("the server did not shut down: this node takes part again");
+  out_.warn("the server did not shut down, so this node rejoins the cluster");
 }
 
 void Shutdown::step() {

@@ -52,8 +52,8 @@ bool parse(const YesNoSetting& setting, std::string_view name, std::string_view 
 
 bool parse(const SecretSetting&, std::string_view, std::string_view, OwnSettings&, std::string& error) {
   error =
-      "a secret among the module's arguments would be seen by MODULE LIST: give it as swim.secret, or its "
-      "file as secret-file";
+      "MODULE LIST would reveal a secret among the module's arguments; set swim.secret instead, or name a "
+      "file with secret-file";
   return false;
 }
 
@@ -67,7 +67,7 @@ bool parse_argument(std::string_view name, std::string_view text, OwnSettings& s
     if (!std::holds_alternative<SecretSetting>(setting.kind))
       known += (known.empty() ? "" : ", ") + std::string(setting.name);
   }
-  error = "unknown module argument '" + std::string(name) + "'; known are " + known;
+  error = "unknown module argument '" + std::string(name) + "'; the valid arguments are " + known;
   return false;
 }
 
@@ -148,7 +148,7 @@ bool parse_seeds(std::string_view text, std::vector<std::pair<std::string, std::
       // A password may contain separators, so any item may be a piece of it.
       const auto item =
           has_credentials(text) ? "item " + std::to_string(number) : "'" + std::string(word) + "'";
-      error = "swim.seeds are host:port pairs (the servers' own ports, up to " +
+      error = "swim.seeds must be host:port pairs (the servers' client ports, up to " +
               std::to_string(UINT16_MAX - bus_port_offset) +
               ", or host:port@busport) separated by spaces or commas, not " + item;
       return false;
@@ -166,7 +166,8 @@ bool are_seeds(std::string_view text, std::string& error) {
 bool parse_followed(std::string_view text, std::vector<core::ServerAddress>& servers, std::string& error) {
   if (text.find(scheme_end) != std::string_view::npos || text.find(';') != std::string_view::npos) {
     error =
-        "swim.follow are host:port pairs separated by spaces or commas, not URLs or a list with semicolons";
+        "swim.follow must be host:port pairs separated by spaces or commas, not URLs or a list with "
+        "semicolons";
     return false;
   }
   for (const std::string_view word : split_words(text)) {
@@ -174,8 +175,8 @@ bool parse_followed(std::string_view text, std::vector<core::ServerAddress>& ser
     const std::string_view host = without_brackets(word.substr(0, colon));
     std::uint16_t port = 0;
     if (colon == std::string_view::npos || host.empty() || !parse_port(word.substr(colon + 1), port)) {
-      error =
-          "swim.follow are host:port pairs separated by spaces or commas, not '" + std::string(word) + "'";
+      error = "swim.follow must be host:port pairs separated by spaces or commas, not '" + std::string(word) +
+              "'";
       return false;
     }
     servers.push_back({std::string(host), port});
@@ -192,14 +193,14 @@ bool are_followed(std::string_view text, std::string& error) {
 bool is_sentinel_name(std::string_view text, std::string& error) {
   constexpr std::size_t name_bytes_max = 256;
   if (!text.empty() && plain_name(text, name_bytes_max)) return true;
-  error = "a name has 1 to 256 printable characters, and no space, comma, quote or bracket";
+  error = "a name must have 1 to 256 printable characters, and no space, comma, quote or bracket";
   return false;
 }
 
 bool is_sidecar_socket(std::string_view text, std::string& error) {
   constexpr std::size_t path_bytes_max = 107;  // unix(7)
   if (text.empty() || (text.front() == '/' && text.size() <= path_bytes_max)) return true;
-  error = "swim.sidecar is the absolute path of a socket, and has at most 107 bytes";
+  error = "swim.sidecar must be the absolute path of a socket, at most 107 bytes long";
   return false;
 }
 

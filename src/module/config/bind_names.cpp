@@ -19,7 +19,7 @@ bool resolve(std::string& name, std::string& error) {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* list = nullptr;
   if (const int failed = ::getaddrinfo(name.c_str(), nullptr, &hints, &list); failed != 0) {
-    error = "bind names " + name + ", which has no IPv4 address: " + ::gai_strerror(failed);
+    error = "the bind setting contains " + name + ", which has no IPv4 address: " + ::gai_strerror(failed);
     return false;
   }
   char text[INET_ADDRSTRLEN] = {};

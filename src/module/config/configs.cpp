@@ -62,7 +62,7 @@ int set_secret(const char*, String* value, void* data, String** error) {
   std::string reason;
   if (!own.settings.secret_file.empty()) {
     if (chosen.empty()) return api_ok;
-    reason = "this node's secrets are those of swim.secret-file";
+    reason = "it cannot be set, because this node reads its secrets from swim.secret-file";
   } else if (own.settings.secrets.set(chosen, reason)) {
     return api_ok;
   }

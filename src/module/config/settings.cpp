@@ -63,7 +63,7 @@ decltype(sentinel::Settings::tls) sentinel_tls(const ServerSettings& server, con
   std::string error;
   if (const auto context = runtime::tls_server_context(tls_as_server(server), error))
     return [context](int socket) { return secure_stream(*context, socket); };
-  log.warning("swim.sentinel-port cannot take the server's TLS settings: " + error);
+  log.warning("swim.sentinel-port cannot use the server's TLS settings: " + error);
   return nullptr;
 }
 
@@ -215,7 +215,8 @@ Duration Settings::script_silence() const {
 void Settings::keep_state_in_reach(const std::string& former_directory) const {
   const std::string directory(server_.text("dir"));
   if (const auto error = runtime::StateFile::link(former_directory, directory, state_file()); !error.empty())
-    log_.warning("dir is " + directory + " now, where the next start looks for this node's state: " + error);
+    log_.warning("dir has changed to " + directory +
+                 ", and the next start may not find this node's state file there: " + error);
 }
 
 std::vector<std::string> Settings::module_names() const {
