@@ -12,13 +12,13 @@ from .live import watch
 from .query import Verdict, best_informed_first, first_answer, json_status, text_status
 
 DESCRIPTION = """\
-Prints the status of the cluster, as seen by the one of these servers that hears from most others. `top` refreshes the status
-until you press q, and adds the latest events.
+Queries the given servers, and prints the cluster's status from the one that is in contact with the most other servers. `top`
+refreshes the status until you press q, and adds the latest events.
 
 exit code: 0  any one server may fail next without an outage
-           1  the next failure may be an outage
+           1  the next failure may cause an outage
            2  something is down now
-           3  no server answered the question, or the arguments are wrong"""
+           3  no server returned a status, or the arguments are wrong"""
 
 
 def make_parser(program: str) -> ArgumentParser:
@@ -26,7 +26,7 @@ def make_parser(program: str) -> ArgumentParser:
     add = parser.add_argument
     add("servers", metavar="HOST:PORT", nargs="*", default=["127.0.0.1:6379"], help="the servers to ask (default 127.0.0.1:6379)")
     add("--json", action="store_true", help="print the status as JSON")
-    add("--live", action="store_true", help="do what `top` does")
+    add("--live", action="store_true", help="refresh continuously, as `top` does")
     add("-i", dest="interval", type=seconds, default=1.0, metavar="SECONDS", help="the time between refreshes (default 1)")
     add_access_options(parser)
     return parser

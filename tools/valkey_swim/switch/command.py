@@ -16,30 +16,30 @@ from .way_back import advise_back
 from .way_forward import advise_forward
 
 DESCRIPTION = """\
-Guides the migration of a native cluster to valkey-swim, or of a primary with Sentinels to a set, in place, and the way back. It
-examines the servers and Sentinels, and prints the next step with each server's configuration. Run it again after each step, also
+Guides the in-place migration of a native cluster to valkey-swim, or of a primary with Sentinels to a set, and its rollback. It
+examines the servers and Sentinels, and prints the next step with each server's configuration. Run it again after each step, even
 if you have stopped halfway. It changes nothing unless you give --takeover. SENTINEL_AUTH holds the Sentinels' password.
 
 Conditions:
   - The old servers run Valkey, or Redis 6.2 to 7.2.
   - A cluster serves only database 0. A set serves all databases.
-  - A server that saves a dump when it ends continues from there. With `appendonly yes` or without `save`, all data is copied.
-  - The user of the replicas (primaryuser) has +info +client +cluster +config|set +config|get. With +acl|list the other users are
+  - A server that saves a dump at shutdown resumes from that dump. With `appendonly yes` or without `save`, all data is copied.
+  - The replication user (primaryuser) has +info +client +cluster +config|set +config|get. With +acl|list the other users are
     copied too, and with +pubsub|numsub a takeover waits for the last Sentinel.
   - No CLUSTER MIGRATESLOTS runs during the switch. A server with the module crashes on a dump that was saved during one.
   - tls-cluster has no effect, because the cluster secret encrypts the bus. The default port of the bus is then based on `port`,
     if that is set.
-  - Each shard has a replica. A new server with the same configuration follows the shard that has the fewest.
+  - Each shard has a replica. A new server with the same configuration follows the shard that has the fewest followers.
 
 If a server dies during the takeover, either nothing has changed, or the takeover finishes by itself.
-  - If an old primary dies and SWIM.FOLLOW says that it is waited for, start it again as it was. Alternatively, SWIM.FOLLOW
-    TAKEOVER FORCE continues with the data of its replica, and says what may be missing. After FORCE, never start it as it was.
-  - If a follower dies, start it again. Until then its primary may hold writes, which CLIENT UNPAUSE ends. If that primary was
-    already closed, the follower had the only copy that counts, and continues from its last dump.
+  - If an old primary dies and SWIM.FOLLOW is waiting for it, start it again unchanged. Alternatively, SWIM.FOLLOW
+    TAKEOVER FORCE continues with the data of its replica, and says what may be missing. After FORCE, never start it unchanged.
+  - If a follower dies, start it again. Until then its primary may keep writes paused; CLIENT UNPAUSE resumes them. If that
+    primary had already stopped serving, the follower had the only valid copy, and continues from its last dump.
 
 exit code: 0  the migration is complete
            1  the next step was printed
-           2  something stands in the way
+           2  a problem blocks the next step
            3  no server answered"""
 
 
@@ -50,7 +50,7 @@ def make_parser(program: str) -> argparse.ArgumentParser:
     add("--takeover", action="store_true", help="move all slots, if everything is ready")
     add("--set", action="store_true", help="make a set of standalone servers, even if no Sentinel watches them")
     add("--back", action="store_true", help="return to servers without the module")
-    add("--nodes-conf", metavar="HOST:PORT", help="print the file that this server needs on the way back")
+    add("--nodes-conf", metavar="HOST:PORT", help="print the file that this server needs for a rollback")
     add_access_options(parser)
     return parser
 
