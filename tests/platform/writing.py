@@ -1,6 +1,7 @@
 """Runs guest/writers.py in the machine while a test or a benchmark causes faults."""
 import contextlib
 import json
+import os
 import select
 import shlex
 import subprocess
@@ -32,7 +33,8 @@ class Writers:
 def writing(machine, *arguments, password=None):
     """Fails at the end if an acknowledged write is missing."""
     login = f"REDISCLI_AUTH={shlex.quote(password)}" if password else ""
-    scope = "systemd-run --quiet --scope --collect --unit writers"
+    unit = f"writers-{os.getpid()}.scope"
+    scope = f"systemd-run --quiet --scope --collect --unit {unit}"
     script = f"{SEARCH_DOMAIN} {login} {scope} python3 /opt/guest/writers.py {shlex.join(arguments)}"
     with subprocess.Popen(machine.command(script), stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as process:
         try:
@@ -43,6 +45,6 @@ def writing(machine, *arguments, password=None):
             process.stdin.close()
             result = writers.read("all writes are read back")
         finally:
-            machine.attempt("systemctl stop writers.scope")
+            machine.attempt(f"systemctl stop {unit}")
     equal(result["lost"], 0, f"lost writes among {result['acknowledged']}")
     say(f"none of {result['acknowledged']} acknowledged writes was lost")
