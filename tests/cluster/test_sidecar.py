@@ -271,7 +271,8 @@ def test_a_sidecar_of_another_release_refuses():
 ])
 def test_a_sidecar_in_the_wrong_place_is_not_attached(fault, reason):
     server, sidecar = alone()
-    copy = shutil.copytree(server.start().folder, new_folder() / "copy")
+    copy = new_folder()
+    shutil.copy(server.start().folder / "nodes.conf.swim", copy)
     sidecar.socket.parent.chmod(0o777)
 
     def mounted(*words):
