@@ -131,6 +131,7 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
   });
   apply_to_commands();
   engine_.has_databases = !own.slots;
+  engine_.managed_setting = [this](const char* name) { return shared_.managed_setting(name); };
   situation_.arbiter = own.arbiter;
   run_as_.tell_published([this](String** words, bool shard) { publications_.on_published(words, shard); });
 }
@@ -201,6 +202,8 @@ void Host::turn(const void* frame) {
   if (is_in_command || (api_.GetContextFlags(ctx_) & context_flag::script) != 0) return script_is_slow(now);
   loop_.consume();
   work(now);
+  if (situation_.loading)
+    tend_shared_configuration();  // The server does not call before_sleep() during a load.
 }
 
 // What can wait for the server's own timer needs no wake-up of its own; while nothing changes and the lease

@@ -66,8 +66,8 @@ void Administrators::check(NodeIndex node, const std::list<Password>& promised, 
   }
 }
 
-// A password is revoked while a server is down.
-void Administrators::check_return() {
+// A password is revoked while a server is down or frozen.
+void Administrators::check_return(bool is_frozen) {
   const NodeIndex away = any(), other = (away + 1) % static_cast<NodeIndex>(cluster_.size());
   if (cluster_.node(away).membership().members.size() < 3 ||
       cluster_.node(other).membership().members.size() < 3)
@@ -76,11 +76,15 @@ void Administrators::check_return() {
   auto& password = passwords_.back();
   if (!cluster_.wait_until([&] { return password.is_granted; }, seconds(30))) return;
   cluster_.run_for(seconds(2));
-  cluster_.crash(away);
+  if (is_frozen && !cluster_.node(away).core().routing().replica_here) return;
+  is_frozen ? cluster_.stop(away, seconds(60)) : cluster_.crash(away);
   revoke(other, password, false);
   cluster_.wait_until([&] { return password.is_revoked; }, seconds(30));
-  cluster_.restart(away);
   auto& node = cluster_.node(away);
+  // A server that has kept its lease was named in the reply as one that lacks the change.
+  if (is_frozen)
+    cluster_.wait_until([&] { return node.clock_now() >= node.core().routing().lease_until; }, seconds(20));
+  is_frozen ? node.resume() : cluster_.restart(away);
   const auto answers_too_early = [&] {
     if (!node.alive() || !password.is_revoked || !node.shared_server().accepts(password.user, password.text))
       return false;
@@ -110,7 +114,9 @@ void Administrators::check_at_rest() {
       if (is_member(node)) check(node, passwords_, user);
     }
   }
-  check_return();
+  check_return(false);
+  cluster_.run_for(seconds(10) + cluster_.longest_ttl() * 5);
+  check_return(true);
   cluster_.run_for(seconds(30) + cluster_.longest_ttl() * 10);
 }
 

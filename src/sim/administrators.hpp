@@ -26,7 +26,7 @@ class Administrators {
   void revoke(NodeIndex at, Password& password, bool with_its_user);
   void send(NodeIndex at, const std::vector<std::string>& command, const std::function<void()>& on_success);
   void check(NodeIndex node, const std::list<Password>& promised, const std::string& user);
-  void check_return();
+  void check_return(bool is_frozen);
   bool is_member(NodeIndex node) {
     return cluster_.node(node).alive() && cluster_.node(node).membership().members.size() > 1;
   }

@@ -451,7 +451,7 @@ def test_an_upgrade_after_a_rollback_does_not_bring_old_passwords_back():
     for module in PREVIOUS, current:
         restart(servers[-1:], module)
     wait_until(lambda: logs_in(servers[-1], "app", "old"), "a single server gets the user from the others again")
-    wait_until((servers[-1].folder / FILE).exists, "it has saved the user")
+    wait_until(lambda: servers[-1].call("SWIM.ALL", "ACL", "SETUSER", "app", "on"), "all have saved the user")
     for module in PREVIOUS, current:
         restart(servers, module)
     for server in servers:
@@ -465,14 +465,60 @@ def test_an_upgrade_after_a_rollback_does_not_bring_old_passwords_back():
     wait_until(lambda: all(logs_in(server, "app", "old") for server in servers), "the old file can be put back")
 
 
-def test_a_follower_loads_from_disk_whatever_is_managed():
+@pytest.mark.parametrize("own, managed", [("disabled", "swapdb"), ("swapdb", "disabled")])
+def test_a_follower_loads_from_disk_whatever_is_managed(own, managed):
     source = source_cluster(1)
-    standby = standby_of(source, 2, SECRET)
+    standby = standby_of(source, 2, SECRET | {"repl-diskless-load": own})
     (follower,) = wait_until(lambda: [one for one in standby if any(follows(other, one) for other in standby)], "one leads")
-    wait_until(lambda: follower.call("SWIM.ALL", "CONFIG", "SET", "repl-diskless-load", "swapdb"), "the setting is changed")
+    wait_until(lambda: follower.call("SWIM.ALL", "CONFIG", "SET", "repl-diskless-load", managed), "the setting is changed")
     wait_until(lambda: setting(follower, "repl-diskless-load") == "disabled", "the follower overrides it")
     wait_until(lambda: command_takeover(follower) == "OK", "the takeover")
-    wait_until(lambda: setting(follower, "repl-diskless-load") == "swapdb", "the managed value applies after the takeover")
+    wait_until(lambda: follower.role() == "master", "the promotion")
+    equal(setting(follower, "repl-diskless-load"), managed, "the setting after the takeover")
+
+
+def test_the_status_of_a_standby_compares_users():
+    first, second = standby_of(source_cluster(1), 2, SECRET)
+    second.call("ACL", "SETUSER", "local", "on", ">secret")
+    wait_until(lambda: "differ in their users" in warnings(first), "a warning")
+
+
+@pytest.mark.also_on("8.0")
+def test_a_replica_that_thaws_answers_no_read_of_a_deleted_user():
+    data = DataSet(3, 0, config=SECRET).start()
+    primary, (replica, _) = data.primary(), data.replicas()
+    primary.call("SET", "key", "value")
+    data.wait_replicated()
+    change(primary, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+    deleted, other = replica.connect(), replica.connect()
+    deleted.call("AUTH", "app", "secret")
+    replica.stop()
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "DELUSER", "app"), "the user is deleted")
+    for client in deleted, other:
+        client.send(["GET", "key"])
+    replica.cont()
+    with pytest.raises(OSError):
+        deleted.read()
+    equal(other.read(), "value", "the read of another user")
+
+
+@pytest.mark.also_on("8.0")
+def test_a_server_applies_changes_while_it_loads_its_data():
+    data = DataSet(3, 0, config=SECRET | {"loading-process-events-interval-bytes": 1024, "rdbcompression": "no"}).start()
+    primary, (replica, _) = data.primary(), data.replicas()
+    primary.call("EVAL", "for i = 1, 20000 do server.call('SET', i, string.rep('x', 1000)) end", 0)
+    change(primary, "ACL", "SETUSER", "app", "on", ">old", "+@all")
+    data.wait_replicated()
+    replica.call("SAVE")
+    replica.kill()
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "DELUSER", "app"), "the user is deleted")
+    replica.config["key-load-delay"] = 10_000
+    replica.start(wait=False)
+    wait_until(lambda: not logs_in(replica, "app", "old"), "the revocation has arrived")
+    wait_until(lambda: primary.call("SWIM.ALL", "ACL", "SETUSER", "new", "on", ">secret"), "a user is added")
+    wait_until(lambda: logs_in(replica, "new", "secret"), "the new user has arrived")
+    equal(replica.fields("INFO", "persistence")["loading"], "1", "whether it still loads")
+    replica.kill()
 
 
 def test_a_server_that_was_down_during_a_rollback_undoes_nothing():

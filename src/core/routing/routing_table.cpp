@@ -41,7 +41,7 @@ Decision decide_outside(const RoutingTable& table, const RouteQuery& query, Inst
 }  // namespace
 
 Decision decide(const RoutingTable& table, const RouteQuery& query, Instant now) {
-  if (table.awaits_configuration) return Decision::hold;
+  if (table.holds_all_commands(now)) return Decision::hold;
   const auto owner = table.owner[query.slot];
   if (owner == RoutingTable::unowned) return decide_outside(table, query, now);
   if (table.handed_over) return table.routes[owner].known ? Decision::moved : Decision::clusterdown;
@@ -63,7 +63,7 @@ bool serves_as_ever(const RoutingTable& table, Slot slot, Instant now) {
 }
 
 Decision decide_keyless_write(const RoutingTable& table, Instant now, bool flushes) {
-  if (table.arriving || table.awaits_configuration) return Decision::hold;
+  if (table.arriving || table.holds_all_commands(now)) return Decision::hold;
   if (!table.primary_here || !leased(table, now)) return Decision::clusterdown;
   return table.writes_held || (flushes && table.flushes_wait) ? Decision::hold : Decision::serve;
 }

@@ -67,6 +67,11 @@ struct RoutingTable {
   bool awaits_cutover = false;  // Its slots are still served by a source cluster.
   bool awaits_configuration =
       false;  // Its users may be out of date, so commands wait (shared/reconciler.hpp).
+  // The same holds from the end of the lease. After a freeze, commands come before Core has noticed that.
+  bool awaits_configuration_at_lapse = false;
+  bool holds_all_commands(Instant now) const {
+    return awaits_configuration || (awaits_configuration_at_lapse && now >= lease_until);
+  }
   bool admits_replicas =
       false;  // This primary cannot save, and answers PING all the same so that a replica can connect.
   bool hands_over = false;       // FAILOVER was said to this primary

@@ -43,9 +43,9 @@ void Reconciler::on_message(const NodeId& from, const Missing& response) {
   store_.merge(response.entries, response.origin);
   // The author may have replied already. While catching up, the server ends the logins that such a change revokes.
   const auto is_user = [](const auto& entry) { return entry.first.kind == Kind::user; };
-  if (store_.revision() != before && std::ranges::any_of(response.entries, is_user) && !s_.is_catching_up) {
-    s_.is_catching_up = true;
-    s_.began = now_;
+  if (store_.revision() != before && std::ranges::any_of(response.entries, is_user)) {
+    if (!std::exchange(s_.is_catching_up, true)) s_.began = now_;
+    s_.holds_primary = true;
   }
   store_.note_included(response.digest);
   store_.note_included(asked_.extract(from).mapped());
@@ -114,6 +114,12 @@ void Reconciler::step() {
   constexpr Duration long_absence = seconds(5);
   if (!store_.is_enabled() || view_.members().empty()) return;
   const bool has_returned = local_.leased() && std::exchange(leased_at_, now_) < now_ - long_absence;
+  if (std::exchange(lapses_, local_.lease.lapses) != local_.lease.lapses && is_in_use() &&
+      VSWIM_RULE(shared_lapse)) {
+    const bool holds_primary = s_.is_catching_up && s_.holds_primary;
+    catch_up();
+    s_.holds_primary = holds_primary;
+  }
   if (s_.began == Instant::never() || (has_returned && is_in_use())) catch_up();
   fetch();
   if (!local_.alone() && (s_.is_catching_up || !s_.is_confirmed)) ask_for_heads();

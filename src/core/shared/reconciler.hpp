@@ -1,5 +1,6 @@
 // Fetches the entries that other nodes have and this one lacks. Gossip carries only each node's digest, so equal copies cost no
 // traffic. After a start, a join or a long time without a lease, this node asks the others directly, and clients wait for that.
+// Changes do not wait for a node whose lease has ended. So it also asks after each lapse, but then only a replica holds its clients.
 #pragma once
 
 #include "core/shared/store.hpp"
@@ -19,7 +20,12 @@ class Reconciler : Component {
   void step();
   void tick();
 
-  bool holds_clients() const { return s_.is_catching_up && is_in_use() && !local_.alone(); }
+  bool holds_clients() const {
+    return s_.is_catching_up && is_in_use() && !local_.alone() && (s_.holds_primary || is_running_replica());
+  }
+  bool will_hold_clients_at_lapse() const {
+    return store_.is_enabled() && is_in_use() && local_.leased() && is_running_replica();
+  }
   // This node has managed entries, and has not compared them with a majority of the members since it came back.
   bool is_unconfirmed() const {
     return !s_.is_confirmed && is_in_use() && !local_.alone() && store_.is_enabled();
@@ -27,6 +33,7 @@ class Reconciler : Component {
 
  private:
   bool is_in_use() const { return store_.head().digest != 0 || !sources_.empty() || is_used_by_others_; }
+  bool is_running_replica() const { return local_.is_replica_role() && !local_.is_stopping(); }
   void read_gossip();
   void fetch();
   void ask_for_heads();
@@ -36,10 +43,11 @@ class Reconciler : Component {
   std::map<NodeId, Digest> asked_;    // These sources have been sent a Fetch when they had this digest.
   Instant next_fetch_ = Instant::long_ago(), leased_at_ = Instant::never();
   bool is_used_by_others_ = false;
+  std::uint64_t lapses_ = 0;
   struct State {
     Instant began = Instant::never(), next_probe = Instant::long_ago();
     std::map<NodeId, Digest> heads;
-    bool is_catching_up = false, is_confirmed = false;
+    bool is_catching_up = false, is_confirmed = false, holds_primary = true;
   } s_;
 };
 

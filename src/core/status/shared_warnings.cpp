@@ -1,5 +1,6 @@
 #include "core/status/shared_warnings.hpp"
 
+#include <algorithm>
 #include <set>
 
 #include "base/joined.hpp"
@@ -8,6 +9,7 @@
 namespace vswim::core::status {
 
 std::vector<std::string> shared_warnings(const Cluster& cluster) {
+  const auto follows = [](const Node& node) { return node.facts && node.facts->follows; };
   std::set<std::uint64_t> users, libraries, settings;
   std::vector<std::string> unconfirmed, failing, ignoring;
   for (const auto& shard : cluster.shards) {
@@ -17,7 +19,7 @@ std::vector<std::string> shared_warnings(const Cluster& cluster) {
       if (facts.shared_is_unconfirmed) unconfirmed.push_back(node.address);
       if (facts.shared_has_failed) failing.push_back(node.address);
       if (facts.ignores_managed_users) ignoring.push_back(node.address);
-      if (shard.slots.none()) continue;
+      if (shard.slots.none() && std::ranges::none_of(shard.nodes, follows)) continue;
       users.insert(facts.user_fingerprint);
       settings.insert(facts.setting_fingerprint);
       if (facts.serves) libraries.insert(facts.library_fingerprint);  // Replicas get theirs by replication.

@@ -277,7 +277,8 @@ bool Filter::passes_at_once(const Call& call) {
 bool Filter::is_treated(const Call& call) {
   const Command& command = call.command;
   if (command.special == Special::none) return false;
-  if (command.special == Special::keyspace && table.awaits_configuration && !call.client.in_transaction)
+  if (command.special == Special::keyspace && table.holds_all_commands(runtime::instant_now()) &&
+      !call.client.in_transaction)
     return stop(call, {Decision::hold, ""}), true;
   const SpecialCommand& special = specials_.find(command.special, !table.policy.routes_by_slot);
   if (special.refused && !command.has_keys()) {
@@ -357,6 +358,8 @@ void Filter::on_keyless(const Call& call) {
   const bool publishes = command.special == Special::publish;
   if (situation.native_replica && !table.arriving) {
     if (publishes) return on_publish(call);
+    if (!client.in_transaction && table.holds_all_commands(time_for(command)))
+      return stop(call, {Decision::hold, ""});
     return void(command.script && puts_off(call, ClientState::no_slot));
   }
   if (client.in_transaction) return publishes ? on_publish(call) : void();

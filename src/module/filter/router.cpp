@@ -194,7 +194,7 @@ bool Router::holds(const Call& call) {
 }
 
 Decision Router::decide_in_set(bool write, Instant now) const {
-  if (table_.arriving || table_.settling[0] || table_.awaits_configuration) return Decision::hold;
+  if (table_.arriving || table_.settling[0] || table_.holds_all_commands(now)) return Decision::hold;
   // A former primary is a replica of nobody after a start, or behind the fence. Its clients would take what it has for the newest.
   if (situation_.native_replica)
     return table_.named_elsewhere || table_.outside ? Decision::serve : Decision::clusterdown;

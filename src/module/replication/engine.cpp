@@ -438,8 +438,10 @@ core::EngineReport Engine::report(Instant now) {
 void Engine::load_syncs_from_disk(bool wanted) {
   constexpr const char* name = "repl-diskless-load";
   loads_from_disk_ = wanted;
-  const std::string value = wanted ? "disabled" : std::exchange(users_diskless_load_, {});
-  const std::string before = value.empty() ? value : BriefSetting(api_, ctx_, name).value();
+  if (!wanted && users_diskless_load_.empty()) return;
+  const std::string value =
+      wanted ? "disabled" : managed_setting(name).value_or(std::exchange(users_diskless_load_, {}));
+  const std::string before = BriefSetting(api_, ctx_, name).value();
   if (before == value) return;
   if (wanted) users_diskless_load_ = before;
   const Reply set(api_, api_.Call(ctx_, "CONFIG", "ccc", "SET", name, value.c_str()));
@@ -453,6 +455,7 @@ void Engine::tolerate_disk_errors(bool wanted) {
   constexpr const char* name = "replica-ignore-disk-write-errors";
   if (wanted == tolerates_disk_errors_ || (wanted && BriefSetting(api_, ctx_, name).value() != "no")) return;
   tolerates_disk_errors_ = wanted;
+  if (!wanted && managed_setting(name) == "yes") return;
   const char* value = wanted ? "yes" : "no";
   const Reply set(api_, api_.Call(ctx_, "CONFIG", "ccc", "SET", name, value));
   log_.notice(std::string(name) + (wanted ? " is yes until this server can save again" : " is no again"));

@@ -46,6 +46,8 @@ class Engine {
       : followers(api), api_(api), ctx_(ctx), log_(log), import_sync_(std::move(wake)) {}
 
   Followers followers;
+  // The value from SWIM.ALL, which a setting gets when the module stops overriding it.
+  std::function<std::optional<std::string>(const char* name)> managed_setting;
 
   // Before the data is loaded, and the shard's log says who is primary. Who loads as a replica can go on from its dump with
   // any primary of that history; the replicas of a primary can with one that loads as such.

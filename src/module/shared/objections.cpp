@@ -38,6 +38,7 @@ bool is_administrator(const Api& api, const std::string& user) {
 }
 
 std::string objection_to_users(const OwnValues& values, const Entries& entries) {
+  if (std::ranges::none_of(entries, [](const auto& one) { return one.first.kind == Kind::user; })) return "";
   bool removes_administrator = false, keeps_administrator = false;
   const TrialUser trial(values);
   for (const auto& [name, entry] : entries) {

@@ -6,7 +6,8 @@
 
 namespace vswim::module {
 
-// Returns an empty text if nothing speaks against them. `is_forced` skips the checks of memory and replication.
+// Returns an empty text if nothing speaks against them. `is_forced` skips the checks of memory, of the replicas' login, of the
+// user default, and of what UNSET leaves to the servers' own files.
 std::string objection_to(const OwnValues& values, const Settings& settings,
                          const core::shared::Entries& entries, bool is_forced);
 

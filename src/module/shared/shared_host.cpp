@@ -5,6 +5,7 @@
 #include "core/messages/shared_messages.hpp"
 #include "module/shared/objections.hpp"
 #include "module/shared/resolver.hpp"
+#include "module/shared/setting_names.hpp"
 #include "module/shared/survey.hpp"
 #include "runtime/node.hpp"
 
@@ -89,6 +90,11 @@ void SharedHost::note_change(Kind kind) {
   applier_.repeat(kind);
   is_stale_ |= applier_.awaits_library();
   apply_again_at_ = std::min(apply_again_at_, runtime::instant_now() + check_delay);
+}
+
+std::optional<std::string> SharedHost::managed_setting(const std::string& name) const {
+  const auto* entry = core_.shared_document().managed({Kind::setting, name});
+  return entry == nullptr || is_listed(name, settings_.own.local_settings) ? std::nullopt : entry->value;
 }
 
 void SharedHost::before_first_load() {

@@ -31,6 +31,7 @@ class SharedHost {
   bool manages_user(std::string_view name) const {
     return core_.shared_document().managed({core::shared::Kind::user, std::string(name)}) != nullptr;
   }
+  std::optional<std::string> managed_setting(const std::string& name) const;  // as it applies to this server
   bool is_in_use() const { return manages_anything() || core_.shared_revision() != 0; }
 
  private:
