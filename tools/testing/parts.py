@@ -13,6 +13,7 @@ class Part:
     targets: tuple[str, ...] = ()
     preset: str = "release"
     servers: bool = False  # It runs real servers, which mostly wait, so more tests run at once than there are processors.
+    only_computes: bool = False  # No delay can make it fail, so it may run at the lowest priority beside the servers.
 
 
 PARTS = (
@@ -22,7 +23,7 @@ PARTS = (
     Part("servers", "default", "real servers; each tier runs more of these tests", "cluster", ("label_cluster",), servers=True),
     Part("lint", "ci", "clang-tidy, flake8 and mypy on new code; alert rules; benchmarks compile", "lint", ("all",)),
     Part("model", "ci", "the Promela models", "model"),
-    Part("seeds", "ci", "more fixed seeds, in several kinds of simulated cluster", "seeds", ("simulate",)),
+    Part("seeds", "ci", "more fixed seeds, in several kinds of simulated cluster", "seeds", ("simulate",), only_computes=True),
     Part("mutations", "ci", "checks that the tests notice a missing safety rule", "mutations", ("label_mutations",),
          "mutation"),
     Part("asan", "ci", "unit tests, scenarios and a failover under ASan and UBSan", "unit|scenarios|failover",

@@ -21,6 +21,7 @@ from parts import Part
 BUILD = pathlib.Path("build").absolute()
 PROCESSORS = len(os.sched_getaffinity(0))
 STARTED = time.monotonic()
+NICE = ["nice", "-n", "19"]
 
 
 def announce(text: str) -> None:
@@ -38,8 +39,7 @@ def configure(preset: str) -> bool:
 
 def build(preset: str, targets: typing.Sequence[str], background: bool = False) -> bool:
     """A build in the background has the lowest priority and is silent. Its errors appear when the part builds again."""
-    nice = ["nice", "-n", "19"] if background else []
-    command = [*nice, "cmake", "--build", str(BUILD / preset), "--target", *targets, "--", "-k", "20"]
+    command = [*(NICE if background else []), "cmake", "--build", str(BUILD / preset), "--target", *targets, "--", "-k", "20"]
     return configure(preset) and (not targets or subprocess.run(command, capture_output=background).returncode == 0)
 
 
@@ -62,13 +62,16 @@ def selected_parts(request: Request) -> list[Part]:
     return [part for part in request.parts if part.preset not in listed or not is_empty(part)]
 
 
-def run_tests(part: Part, request: Request) -> list[Outcome]:
-    results = BUILD / part.preset / "results"
-    shutil.rmtree(results, ignore_errors=True)
-    results.mkdir()
-    report = results / "ctest.xml"
+def run_tests(part: Part, request: Request, background: bool = False) -> list[Outcome]:
+    """Tests in the background have the lowest priority, and their output appears when they have finished."""
+    report = BUILD / part.preset / "results" / f"ctest-{part.name}.xml"
+    report.parent.mkdir(exist_ok=True)
     environment = os.environ | {"VSWIM_TIER": request.server_tier(part)}
-    status = subprocess.run([*ctest(part, request), "--output-junit", str(report)], env=environment).returncode
+    command = [*(NICE if background else []), *ctest(part, request), "--output-junit", str(report)]
+    done = subprocess.run(command, env=environment, capture_output=background, text=True, errors="replace")
+    if background:
+        print(done.stdout + done.stderr)
+    status = done.returncode
     found = outcomes.of_ctest(report) if report.exists() else []
     if status and all(outcome.status != "failed" for outcome in found):
         found.append(Outcome("ctest", "failed", f"exit status {status}"))
@@ -80,6 +83,9 @@ def run_tests(part: Part, request: Request) -> list[Outcome]:
 def run_parts(request: Request) -> typing.Iterator[Outcome]:
     parts = selected_parts(request)
     ahead: list[concurrent.futures.Future[bool]] = []
+    early: dict[Part, concurrent.futures.Future[list[Outcome]]] = {}
+    for preset in {part.preset for part in parts}:
+        shutil.rmtree(BUILD / preset / "results", ignore_errors=True)
     with concurrent.futures.ThreadPoolExecutor(max_workers=1) as background:
         for index, part in enumerate(parts):
             announce(f"{part.name}: {part.description}")
@@ -90,10 +96,12 @@ def run_parts(request: Request) -> typing.Iterator[Outcome]:
                 if part.preset == "release":
                     return
                 continue
-            if part.servers and not ahead:  # The servers leave time on the processors for the builds of the later parts.
+            if part.servers and not ahead and not early:  # The servers leave time on the processors for the later parts.
                 later = [other for other in parts[index:] if other.preset not in ("release", part.preset)]
                 ahead = [background.submit(build, other.preset, other.targets, background=True) for other in later]
-            found = run_tests(part, request)
+                ready = [other for other in parts[index:] if other.only_computes and build(other.preset, other.targets)]
+                early = {other: background.submit(run_tests, other, request, background=True) for other in ready}
+            found = early[part].result() if part in early else run_tests(part, request)
             announce(f"{part.name} has finished ({outcomes.counts(found)})")
             yield from (outcome._replace(name=f"{part.name}: {outcome.name}") for outcome in found)
 
