@@ -86,6 +86,8 @@ struct UpdateGossip {
 struct UpdateShardLog {
   Ticket ticket;
   Batch batch;
+  // The batch takes no right from these members, so a provider may settle it before they have applied it (rule L14).
+  std::vector<NodeId> unaffected{};
 };
 struct StandFirst {  // advisory rank in the next election, 0 = should lead now
   std::uint32_t rank = 0;
@@ -108,6 +110,7 @@ struct WitnessCost {  // what speaks against a node as witness of this node's sh
   NodeId node;
   std::uint8_t cost = 0;
   std::uint64_t zone = 0;  // the same for nodes that fail together, the shard's own too; 0: none
+  bool is_remote = false;  // It is in another region than this node, and is not to vote under its leadership.
   friend bool operator==(const WitnessCost&, const WitnessCost&) = default;
 };
 constexpr std::uint8_t cost_of_leaving_node =

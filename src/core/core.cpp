@@ -116,6 +116,8 @@ void Core::on_shared_progress(Instant now, const shared::Progress& progress) {
   state_->run(now, [&] { state_->parts.shared.store.on_progress(progress); });
 }
 
+void Core::distrust_copy(Instant now) { state_->parts.copy_age.distrust(now); }
+
 void Core::command_gone(CommandTicket ticket) {
   state_->parts.out.forget_client(ticket);
   state_->parts.leaving_keys.on_client_gone(ticket);

@@ -33,8 +33,10 @@ struct Settings {  // the server's own cluster-* settings and ports; may change 
   std::string announce_client_ipv4, announce_client_ipv6;
   std::uint16_t announce_client_port = 0, announce_client_tls_port = 0;
   std::string preferred_endpoint_type = "ip";  // ip | hostname | unknown-endpoint
-  std::string availability_zone;
-  std::string bind_address;  // the single bind address, if there is exactly one
+  std::string availability_zone, region;
+  Duration replica_max_age{};  // If it is zero, a replica answers reads however old its copy is.
+  bool knows_regions = false;  // as in NodeInfo
+  std::string bind_address;    // the single bind address, if there is exactly one
   bool tls_replication = false;
   bool clear_bus = false;  // although tls-cluster is set, which only a cluster secret can make up for
   bool has_secret = false;
@@ -170,6 +172,9 @@ class Core {
   void on_imported(Instant now, TransferId transfer, const std::string& error = "");
   // The data set was emptied or replaced: what an export knows of it is void.
   void on_emptied(Instant now);
+  // Keys may have vanished from this replica for a reason that its log does not show: it has been emptied, or has applied a write of
+  // its primary without a lease. It answers no bounded read until the primary has vouched for its copy again.
+  void distrust_copy(Instant now);
   void on_timer(Instant now);
   Instant next_deadline() const;
   // In the place of on_timer, for a host that is awake anyway: what is periodic may come a little early.

@@ -35,6 +35,7 @@ void Turns::step(bool is_in_transaction) {
 
   step_all(changes.initiator, changes.hand_over, parts.rights, changes.manual, parts.shutdown);
   step_all(changes.confirmer, changes.confirmed, changes.missed_writes, parts.cutover);
+  step_all(parts.copy_age, parts.positions, parts.home);
   router.update();
   publisher.step();
 }
@@ -112,7 +113,7 @@ void Turns::reset_shard(const contract::Reset& reset) {
       node.shard().is_nil();  // What clients have asked for so far was waiting for this log.
   parts.role.on_new_log(reset.own_shard);
   reset_all(parts.rights, parts.relocation, parts.policy, parts.changes, parts.replica_migration,
-            parts.draining, parts.emptied_shard, parts.formation, publisher);
+            parts.draining, parts.emptied_shard, parts.formation, parts.copy_age, publisher);
   if (stays_primary) parts.changes.restart.on_elected();
   node.log.reset(reset.namespace_number);
   if (is_first) return;
@@ -148,7 +149,8 @@ void Turns::on(const contract::ReceivedFromCore& received) {
   if (!message) return void(++node.refused_messages);
   deliver(from, *message, changes.offsets, changes.links, changes.restart, changes.responder,
           changes.hand_over, changes.manual, parts.taker, parts.giver, parts.disputes, parts.leaving_keys,
-          parts.arriving_keys, parts.replica_migration, parts.formation.dealing, parts.formation.vacancies);
+          parts.arriving_keys, parts.replica_migration, parts.formation.dealing, parts.formation.vacancies,
+          parts.copy_age, parts.positions);
 }
 
 void Turns::on_event(const contract::Event& event) {

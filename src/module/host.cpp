@@ -92,7 +92,8 @@ Host::Host(const Api& api, Ctx* ctx, OwnSettings& own, const Callbacks& callback
            },
            [this](const std::optional<std::string>& module) {
              return core_.module_missing_at_replica(module ? std::vector{*module} : settings_.module_names());
-           }}),
+           },
+           [this] { core_.distrust_copy(runtime::instant_now()); }}),
       run_as_(api, filter_, names_, commands_, clients_, waiting_, callbacks.late_reply),
       detached_(api, ctx, run_as_, waiting_, callbacks.run_due),
       transactions_(api, run_as_, detached_, filter_, access_, clients_, settings_),

@@ -48,13 +48,21 @@ void Provider::State::start_move(Instant now, std::optional<Ticket> ticket, cons
 
 void Provider::State::advance_move(Instant now) {
   auto* seat = own_seat();
+  // Confirmed writes wait for the replicas of a promoted region, so these do not wait for the lost one.
+  const auto votes_in_other_region = [&](const shard_log::Voter& voter) {
+    const auto advice = witness_costs.find(voter.node);
+    return voter.role != shard_log::Role::learner && advice != witness_costs.end() &&
+           advice->second.is_remote;
+  };
   switch (move->step) {
     case PendingMove::Step::intent:
       move->write = 0;
       move->step = PendingMove::Step::release;
       move->inner = inner_ticket();
       // Asked before the release, by which a leader ends its own majority.
-      move->unheard = move->fresh && seat != nullptr && !seat->has_majority_contact();
+      move->unheard =
+          seat != nullptr && !seat->has_majority_contact() &&
+          (move->fresh || std::ranges::any_of(seat->configuration().voters, votes_in_other_region));
       move->next_try = now + (move->unheard ? unheard_limit : release_limit);
       if (seat != nullptr) {
         seat->release(now, move->inner, false);

@@ -171,7 +171,7 @@ void Provider::State::propose(Instant now, const contract::UpdateShardLog& opera
   }
   last_proposal = last_proposal.next();
   proposals.emplace(last_proposal, operation.ticket);
-  seat->propose(now, last_proposal, operation.batch);
+  seat->propose(now, last_proposal, operation.batch, operation.unaffected);
 }
 
 void Provider::State::on_seat_event(Instant now, const ShardId& shard, const shard_log::Event& event) {

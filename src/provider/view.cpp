@@ -207,6 +207,11 @@ void Provider::State::refresh_policies(Instant now, const std::vector<swim::Memb
     dead.push_back(view.record.id);
     if (view.record.status == swim::Status::alive) alive_to_others.insert(view.record.id);
   }
+  std::set<NodeId> remote;
+  for (const auto& [node, advice] : witness_costs) {
+    if (advice.is_remote) remote.insert(node);
+  }
+  if (auto* seat = own_seat()) seat->set_remote(remote);
   for (auto& [shard, seat] : seats) {
     auto gone = dead;  // also for who may lead next: since when counts then
     std::vector<NodeId> elsewhere;
@@ -228,7 +233,8 @@ void Provider::State::refresh_policies(Instant now, const std::vector<swim::Memb
       if (member || voter != nullptr) ordered.standings[one.node] = one.standing;
       if (member) {
         members.push_back(one);
-      } else if (view.record.status == swim::Status::alive && !one.standing.lacks_streams) {
+      } else if (view.record.status == swim::Status::alive && !one.standing.lacks_streams &&
+                 !remote.contains(one.node)) {
         others.push_back(one);
       }
     }

@@ -95,7 +95,10 @@ Instance Knowledge::instance(const core::Settings& settings, const contract::Mem
   if (member.id != self()) result.heard_at = member.heard_at;
   if (const auto* info = view_.info(member.id)) {
     result.has_data = info->health == "online";
-    result.never_primary = info->no_failover;
+    const auto primary = view_.primary_of(member.shard);
+    const auto* home = primary ? view_.info(*primary) : nullptr;
+    result.never_primary =
+        info->no_failover || (home != nullptr && core::regions_differ(home->region, info->region));
     result.priority = info->priority;
     result.unannounced = info->unannounced;
   }

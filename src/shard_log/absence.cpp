@@ -56,7 +56,12 @@ WitnessState ShardLog::State::witness_state(Instant now, const std::optional<Vot
 std::vector<NodeId> ShardLog::State::absent(Instant now, const std::vector<Voter>& data,
                                             WitnessState witness) const {
   Attendance attendance{0, {}, witness, is_primary()};
+  std::vector<NodeId> too_far;
   for (const auto& member : data) {
+    if (is_too_far_to_vote(member.node)) {
+      too_far.push_back(member.node);
+      continue;
+    }
     const auto* named = find_voter(configuration, member.node);
     const bool learns = named != nullptr && named->role == Role::learner;
     const bool silent = (dead_since.contains(member.node) || learns) && !heard_lately(now, member.node);
@@ -69,7 +74,9 @@ std::vector<NodeId> ShardLog::State::absent(Instant now, const std::vector<Voter
     if (is_long_dead(now, member.node)) why = Absence::dead;
     attendance.absentees.push_back({member.node, why, named != nullptr && !learns});
   }
-  return without_vote(attendance);
+  auto learners = without_vote(attendance);
+  learners.insert(learners.end(), too_far.begin(), too_far.end());
+  return learners;
 }
 
 bool ShardLog::answers(const NodeId& node, Instant now) const {

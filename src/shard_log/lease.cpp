@@ -91,10 +91,11 @@ void LeaseTable::suspect(const NodeId& node, Instant until) {
   holder.until = std::max(holder.until, until);
 }
 
-Revision LeaseTable::settled(Instant now, Revision committed) const {
+Revision LeaseTable::settled(Instant now, Revision committed, std::span<const NodeId> ignored) const {
   if (!VSWIM_RULE(l4)) return committed;
   for (const auto& [node, holder] : holders_) {
-    if (holder.until > now) committed = std::min(committed, holder.surely_shown());
+    if (holder.until > now && std::ranges::count(ignored, node) == 0)
+      committed = std::min(committed, holder.surely_shown());
   }
   return committed;
 }

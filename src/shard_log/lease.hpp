@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <span>
 
 #include "shard_log/types.hpp"
 
@@ -64,7 +65,7 @@ class LeaseTable {
   void suspect(const NodeId& node, Instant until);
 
   // Rule L4: the newest revision at most `committed` that every possible holder shows.
-  Revision settled(Instant now, Revision committed) const;
+  Revision settled(Instant now, Revision committed, std::span<const NodeId> ignored = {}) const;
   // Whoever is told of ended leases has heard nothing yet.
   void tell_again();
   // When the first lease ends that keeps `revision` from being settled.

@@ -96,8 +96,7 @@ void ShardLog::State::done(const Pending& proposal, contract::Outcome outcome, R
   out.event(ProposalDone{proposal.sequence, outcome, revision, std::move(text)});
 }
 
-void ShardLog::State::propose(Instant now, ProposalSequence sequence, const Batch& batch) {
-  const Pending proposal{sequence, batch, bytes_of(batch), now, false, std::nullopt};
+void ShardLog::State::propose(Instant now, const Pending& proposal) {
   if (!is_member())
     return done(proposal, contract::Outcome::failed, 0, "this node has no data seat in the shard");
   if (proposal.bytes > settings.batch_bytes_max)

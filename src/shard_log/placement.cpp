@@ -6,9 +6,19 @@
 
 namespace vswim::shard_log {
 
+// Voters come from the leader's region, and leadership follows the primary. Only the primary takes votes away from another region,
+// because any other leader may be the one that is away from home.
+bool ShardLog::State::is_too_far_to_vote(const NodeId& node) const {
+  if (!remote.contains(node) || node == leading()->preferred || !VSWIM_RULE(region_votes)) return false;
+  const auto* voter = find_voter(configuration, node);
+  return voter == nullptr || !counts(*voter) || is_primary();
+}
+
+// As a witness.
 bool ShardLog::State::is_to_leave(const NodeId& node) const {
-  return std::ranges::any_of(leading()->changes,
-                             [&](const Change& change) { return !change.add && change.node == node; });
+  return is_too_far_to_vote(node) || std::ranges::any_of(leading()->changes, [&](const Change& change) {
+           return !change.add && change.node == node;
+         });
 }
 
 void ShardLog::State::choose(Instant now, std::vector<Voter> data, const std::vector<NodeId>& gone) {

@@ -87,6 +87,24 @@ void ShardLog::State::serve_own_core(Instant now) {
   if (const auto d = grant(now, seat.node, request)) take_lease(now, request.number, *d);
 }
 
+// Rule L14: a proposal of the leader's own Core does not wait for the members that it leaves unaffected. All entries before it must be
+// settled or empty, because those members need not have applied them either.
+Revision ShardLog::State::settled_without_unaffected(Instant now, Revision reached) const {
+  const auto is_empty = [&](Revision revision) {
+    const auto* entry = log.at(revision);
+    return entry != nullptr && entry->batch.empty();
+  };
+  for (const auto& proposal : pending) {
+    if (proposal.unaffected.empty() || !proposal.result) continue;
+    const Revision revision = proposal.result->revision;
+    Revision next = reached + 1;
+    while (next < revision && is_empty(next)) ++next;
+    if (next == revision && leading()->table.settled(now, revision, proposal.unaffected) == revision)
+      reached = revision;
+  }
+  return reached;
+}
+
 // Rules L4 and S1: acknowledging is for a leader whose no-op is committed.
 void ShardLog::State::settle(Instant now) {
   auto* office = leading();
@@ -100,8 +118,9 @@ void ShardLog::State::settle(Instant now) {
     if (!all) break;
     office->commit_times.pop_front();
   }
-  if (reached <= settled) return;
-  settled = reached;
+  const auto newest = settled_without_unaffected(now, std::max(reached, settled));
+  if (newest == settled) return;
+  settled = newest;
   notify_settled(false);
   answer_settled();
   // The votes of the dead go as soon as a successor is named, not a tick later: that one may die next. Not

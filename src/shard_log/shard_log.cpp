@@ -99,8 +99,9 @@ void ShardLog::on_persisted(Instant now, PersistSequence upto) {
   state_->after_input(now);
 }
 
-void ShardLog::propose(Instant now, ProposalSequence sequence, const Batch& batch) {
-  state_->propose(now, sequence, batch);
+void ShardLog::propose(Instant now, ProposalSequence sequence, const Batch& batch,
+                       const std::vector<NodeId>& unaffected) {
+  state_->propose(now, {sequence, batch, bytes_of(batch), now, unaffected});
   state_->after_input(now);
 }
 
@@ -205,6 +206,8 @@ void ShardLog::request_member(Instant now, Ticket request, bool add, const NodeI
   state_->request_member(now, request, add, node, uuid, may_close);
   state_->after_input(now);
 }
+
+void ShardLog::set_remote(std::set<NodeId> nodes) { state_->remote = std::move(nodes); }
 
 void ShardLog::set_witness_candidates(Instant now, WitnessCandidates candidates) {
   (void)now;

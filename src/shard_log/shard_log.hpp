@@ -174,7 +174,9 @@ class ShardLog {
   Output take_output();
 
   // ---- this node's Core, through the provider ----
-  void propose(Instant now, ProposalSequence sequence, const Batch& batch);  // answered by ProposalDone
+  // It is answered by ProposalDone. `unaffected` is as in contract::UpdateShardLog.
+  void propose(Instant now, ProposalSequence sequence, const Batch& batch,
+               const std::vector<NodeId>& unaffected = {});
   void shown(Instant now, Revision revision);
   void pulse(Instant now, Duration silence = {});
   void advise_rank(Instant now, std::uint32_t rank);
@@ -195,6 +197,7 @@ class ShardLog {
   // this node only.
   void set_witness_candidates(Instant now, WitnessCandidates candidates);
   void set_dead(Instant now, std::vector<NodeId> dead, std::set<NodeId> alive_to_others = {});
+  void set_remote(std::set<NodeId> nodes);  // They are in other regions than this node.
   // Data members whose nodes are alive and members of another shard, or of the cluster no more, as SWIM has
   // it.
   void set_elsewhere(Instant now, std::vector<NodeId> nodes);

@@ -131,8 +131,9 @@ struct Pending {  // a proposal of this node's Core
   Batch batch;
   std::size_t bytes = 0;
   Instant since;
+  std::vector<NodeId> unaffected;
   bool sent = false;
-  std::optional<ProposalResult> result;  // matched and committed, waits to be settled
+  std::optional<ProposalResult> result{};  // matched and committed, waits to be settled
 };
 
 struct Leaving {  // this node ends; told so once its vote is gone
@@ -234,6 +235,7 @@ struct ShardLog::State {
   std::map<NodeId, Instant> dead_since, elsewhere_since;
   std::set<NodeId> alive_to_others;      // of the dead: only this node does not hear from them
   std::map<NodeId, StartNonce> stopped;  // members whose Cores have stopped, witnesses that end: they said so
+  std::set<NodeId> remote;               // in other regions
   Duration replace_jitter;
   SeatSearch search;
   bool told_no_witness = false;
@@ -379,6 +381,7 @@ struct ShardLog::State {
   void on(Instant now, const NodeId& from, const LeaseRelease& message);
   std::optional<Duration> grant(Instant now, const NodeId& node, const LeaseRequest& request);
   bool kept_waiting(Instant now, const Leader& office, Revision shown, bool primary) const;
+  Revision settled_without_unaffected(Instant now, Revision reached) const;
   void settle(Instant now);
   void serve_own_core(Instant now);
   void report_peers(Instant now);
@@ -406,7 +409,7 @@ struct ShardLog::State {
   bool core_alive(Instant now) const {
     return !VSWIM_RULE(l8) || now - pulse_at <= settings.core_stall_limit;
   }
-  void propose(Instant now, ProposalSequence sequence, const Batch& batch);
+  void propose(Instant now, const Pending& proposal);
   void send_proposals(Instant now, std::size_t first);
   void resolve(const ProposalResult& result);
   void resolve_from_state();
@@ -452,6 +455,7 @@ struct ShardLog::State {
   void close_shard(Instant now);
 
   // ---- placement.cpp
+  bool is_too_far_to_vote(const NodeId& node) const;
   bool is_to_leave(const NodeId& node) const;
   void choose(Instant now, std::vector<Voter> data, const std::vector<NodeId>& gone);
   std::vector<NodeId> chosen_members() const;

@@ -15,8 +15,9 @@ SOURCES = pathlib.Path(__file__).resolve().parents[2] / "src"
 # Each folder may use those before it, and "" stands for the files that are in no folder. Every folder has to be listed.
 ORDER = {
     "core": (
-        "protocol", "registers", "views", "routing", "source", "messages", "node", "services", "shared", "policy", "data",
-        "failover", "slots", "migration", "placement", "formation", "cutover", "role", "assembly", "status", "commands", "",
+        "protocol", "registers", "views", "routing", "source", "messages", "node", "services", "shared", "regions", "policy",
+        "data", "failover", "slots", "migration", "placement", "formation", "cutover", "role", "assembly", "status",
+        "commands", "",
     ),  # fmt: skip
     "module": ("server_api", "keyspace", "config", "loader", "replication", "shared", "filter", "clients", "commands", ""),
 }

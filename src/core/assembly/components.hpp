@@ -8,6 +8,9 @@
 #include "core/placement/emptied_shard.hpp"
 #include "core/placement/replica_migration.hpp"
 #include "core/placement/witness_advice.hpp"
+#include "core/regions/copy_age.hpp"
+#include "core/regions/home_record.hpp"
+#include "core/regions/position_reporter.hpp"
 #include "core/role/role.hpp"
 #include "core/role/shutdown.hpp"
 #include "core/shared/shared_configuration.hpp"
@@ -30,6 +33,10 @@ struct Components : Services {
   Policy policy{*this};
   DiscardedWrites discarded{*this, events};
   PrimaryChanges changes{*this, events, rights, relocation, policy, discarded};
+
+  CopyAge copy_age{*this, node_.table.read_bound};
+  PositionReporter positions{*this};
+  HomeRecord home{*this};
 
   Lingering lingering{*this};
   SlotJobs slot_jobs{*this, discarded};

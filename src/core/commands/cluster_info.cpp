@@ -102,6 +102,12 @@ std::string cluster_info(const Components& c, Instant now) {
     number("swim_takeover_generation", generation);
   if (c.cutover.following.is_follower())
     add("swim_follow_lag_ms", std::to_string(c.cutover.following.lag(now).value_or(milliseconds(-1)).ms()));
+  if (!c.local.settings.region.empty()) {
+    add("swim_region", c.local.settings.region);
+    add("swim_home_region", std::string(c.local.home_of(c.local.shard())));
+  }
+  if (const auto age = c.copy_age.age())
+    add("swim_replica_age_ms", std::to_string((*age + (now - c.local.clock.now)).ms() + 1));
   number("swim_log_revision", c.local.log.shown().minor);
   number("swim_log_settled", c.local.log.settled());
   const bool lacks_replicas = c.local.confirmations != nullptr && c.local.confirmations->refuses;

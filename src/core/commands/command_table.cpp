@@ -16,7 +16,7 @@ struct Entry {
   Command command;
 };
 
-constexpr std::array<Entry, 40> entries = {{
+constexpr std::array<Entry, 41> entries = {{
     {"addslots", -3, Command::addslots},
     {"addslotsrange", -4, Command::addslotsrange},
     {"bumpepoch", 2, Command::bumpepoch},
@@ -46,6 +46,7 @@ constexpr std::array<Entry, 40> entries = {{
     {"myshardid", 2, Command::myshardid},
     {"nodes", 2, Command::nodes},
     {"ready", -2, Command::ready},
+    {"region", -2, Command::region},
     {"replicas", 3, Command::replicas},
     {"replicate", -3, Command::replicate},
     {"reset", -2, Command::reset},
@@ -126,6 +127,9 @@ constexpr std::string_view help_lines[] = {
     "READY [STRICT]",
     "    Reply OK if a rollout may move on from this server to the next one. STRICT waits for absent "
     "servers.",
+    "REGION [JSON|SWITCHOVER [FROM <region>]|PROMOTE FROM <region> [FORCE]]",
+    "    Show the home region of each shard, move homes to this server's region without loss,",
+    "    or continue without a region that is lost.",
     "REPLICAS <node-id>",
     "    The replicas of a primary.",
     "REPLICATE (<node-id>|NO ONE)",

@@ -47,6 +47,7 @@ enum class Command : std::uint8_t {
   status,
   events,
   ready,
+  region,
   follow,
   enable,
   disable,

@@ -107,6 +107,7 @@ void run_command(Components& c, status::Requests& status, const Invocation& call
     case Command::shards: return reply(cluster_shards(local, call.caller));
     case Command::slot_stats: return reply(cluster_slot_stats(local, a));
     case Command::slots: return reply(cluster_slots(c, call.caller));
+    case Command::region: return status.region_command(call);
     case Command::ready: return status.ready_command(call);
     case Command::status: return status.status_command(call);
   }

@@ -16,6 +16,10 @@ bool can_keep(const LocalNode& local, const NodeId& node) {
   return local.view.is_peer(node) && !local.says(node, &NodeInfo::no_failover);
 }
 
+bool is_too_far(const LocalNode& local, const NodeId& node) {
+  return local.is_remote(node) && VSWIM_RULE(region_confirmations);
+}
+
 bool may_be_listed(const LocalNode& local, const NodeId& node) {
   return can_keep(local, node) && !local.is_gone(node);
 }
@@ -56,8 +60,14 @@ std::set<NodeId> Confirmer::wanted_list() {
   // Nothing is confirmed while the list is paused, so a returning replica needs more than what is confirmed.
   const auto needed = std::max({*t.first_offset, t.confirmed, is_list_paused(local_) ? t.recent : 0});
   for (const auto& [node, offset] : links_.offsets()) {
-    if (!listed.contains(node) && may_be_listed(local_, node) && offset >= needed) wanted.insert(node);
+    if (!listed.contains(node) && may_be_listed(local_, node) && !is_too_far(local_, node) &&
+        offset >= needed)
+      wanted.insert(node);
   }
+  // After a switchover, the replicas at the former home keep confirming writes for a moment, until one at the new home does.
+  const auto is_far = [&](const NodeId& node) { return is_too_far(local_, node); };
+  if (!wanted.empty() && (!std::ranges::all_of(wanted, is_far) || clock_.due(t.began + settings_.lease_ttl)))
+    std::erase_if(wanted, is_far);
   return wanted;
 }
 
@@ -73,7 +83,8 @@ void Confirmer::let_join(const std::set<NodeId>& wanted) {
   if (now_ >= t.joining_until) t.joining.clear();
   if (now_ < t.joining_until + settings_.lease_ttl * leases_between_attempts) return;
   for (const auto& [node, offset] : links_.offsets()) {
-    if (t.recent > 0 && offset >= t.recent && may_be_listed(local_, node) && !wanted.contains(node))
+    if (t.recent > 0 && offset >= t.recent && may_be_listed(local_, node) && !is_too_far(local_, node) &&
+        !wanted.contains(node))
       t.joining.insert(node);
   }
   if (!t.joining.empty()) t.joining_until = now_ + settings_.lease_ttl;
@@ -84,7 +95,7 @@ bool Confirmer::may_begin_list(const std::set<NodeId>& wanted, bool is_paused) {
   constexpr Duration after_last_demand = seconds(60);
   auto& t = s_.term;
   const auto is_missing = [&](const NodeId& node) {
-    return can_keep(local_, node) && !wanted.contains(node);
+    return can_keep(local_, node) && !is_too_far(local_, node) && !wanted.contains(node);
   };
   if (now_ >= t.wanted_at + after_last_demand) return false;
   if (!clock_.due(t.began + settings_.lease_ttl) && std::ranges::any_of(local_.reachable_peers(), is_missing))

@@ -58,6 +58,7 @@ void Election::exchange() {
 std::vector<Candidate> Election::rivals(Instant since) const {
   std::vector<Candidate> others;
   for (const auto& peer : local_.reachable_peers()) {
+    if (local_.is_remote(peer)) continue;
     const auto* fresh = uses_.offsets.answer(peer, since);
     const bool is_newer = fresh != nullptr && supersedes(fresh->version, uses_.eligibility.version());
     if (peer == s_.deposed || (log_.in_sync() && !log_.in_sync()->value.nodes.contains(peer) && !is_newer))
@@ -88,6 +89,15 @@ bool Election::another_has_confirmed(Instant since) const {
   });
 }
 
+// A file may be much older than the copy in another region, which the next sync would replace. A user has to choose between them.
+bool Election::another_region_has_more(Instant since) const {
+  return copy_.is_as_loaded() && std::ranges::any_of(local_.reachable_peers(), [&](const NodeId& peer) {
+           const auto* said = uses_.offsets.answer(peer, since);
+           return local_.is_remote(peer) && said != nullptr &&
+                  supersedes(said->version, uses_.eligibility.version());
+         });
+}
+
 // A replica waits for better ones for some turns, and then stands itself. The holder of a newer file gets more turns, because it
 // first gives the primary 3 s to come back.
 void Election::decide(Instant since) {
@@ -105,7 +115,7 @@ void Election::decide(Instant since) {
       s_.turns < (std::ranges::any_of(others, has_newer_file) ? most_turns_for_file : most_turns)) {
     ++s_.turns;
     s_.phase = Waiting{clock_.in(turn_per_rank * rank)};
-  } else if (another_has_confirmed(since) ||
+  } else if (another_has_confirmed(since) || another_region_has_more(since) ||
              !uses_.proposer.propose(self.node, [this](const auto& done) { on_proposed(done); })) {
     s_.phase = Waiting{clock_.in(retry_delay)};
   } else {
@@ -150,7 +160,8 @@ void Election::step() {
   if (copy_.is_as_loaded() && peer_is_loading_files(local_))
     exchanging->deadline = clock_.in(file_exchange_timeout);
   const auto has_responded = [&](const NodeId& peer) {
-    return peer == s_.deposed || uses_.offsets.answer(peer, since) != nullptr;
+    const bool is_needless = peer == s_.deposed || (local_.is_remote(peer) && !copy_.is_as_loaded());
+    return is_needless || uses_.offsets.answer(peer, since) != nullptr;
   };
   if (std::ranges::all_of(local_.reachable_peers(), has_responded) || clock_.due(exchanging->deadline))
     return decide(since);
@@ -166,7 +177,7 @@ void Election::advise_rank() {
   if (local_.primary_here) {
     rank =
         local_.holds_writes_to_stop() ? 1 : 0;  // One that is about to stop must not become the only voter.
-  } else if (why_not_stand(engine_, is_ready, settings_).empty()) {
+  } else if (why_not_stand(engine_, is_ready, settings_).empty() && !local_.is_remote(local_.self())) {
     std::vector<Candidate> others;
     for (const auto& peer : local_.shard_members()) {
       const auto known = view_.offset(peer);

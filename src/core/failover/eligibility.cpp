@@ -29,10 +29,19 @@ bool nothing_is_left(const LocalNode& local) {
   const auto& named = local.log.primaryship();
   const auto may_have_copy = [&](const NodeId& node) {
     if (!named) return node != local.self() && local.view.member(node)->health == contract::Health::ok;
-    return !is_gone_or_replaced(local, node) && local.view.offset(node).value_or(OffsetRegister{}).may_stand;
+    const auto* info = local.view.info(node);
+    const bool is_remote_copy = node != local.self() && local.is_remote(node) && info->health == "online";
+    return !is_gone_or_replaced(local, node) &&
+           (is_remote_copy || local.view.offset(node).value_or(OffsetRegister{}).may_stand);
   };
   return (!named || is_gone_or_replaced(local, named->node)) &&
          std::ranges::none_of(local.shard_members(), may_have_copy);
+}
+
+std::string why_not_stand_here(const LocalNode& local, const EngineReport& engine, bool has_copy) {
+  if (local.is_remote(local.self()) && VSWIM_RULE(region_failover))
+    return "it is outside of its shard's home region";
+  return why_not_stand(engine, has_copy, local.settings);
 }
 
 bool was_away(const LocalNode& local) {
@@ -76,11 +85,11 @@ bool Eligibility::copy_counts() const {
 
 std::string Eligibility::why_copy_does_not_count() const {
   return is_challenging() ? why_not_replace_restarted(copy_counts())
-                          : why_not_stand(engine_, copy_counts(), settings_);
+                          : why_not_stand_here(local_, engine_, copy_counts());
 }
 
 bool Eligibility::has_usable_file() const {
-  return why_not_stand(engine_, copy_.grade() == CopyGrade::file && !was_away(local_), settings_).empty();
+  return why_not_stand_here(local_, engine_, copy_.grade() == CopyGrade::file && !was_away(local_)).empty();
 }
 
 // After a restart of the primary, the election decides whether a node that is left out may go ahead.
@@ -92,7 +101,7 @@ std::string Eligibility::why_not_replace_restarted(bool has_copy) const {
   auto report = engine_;
   report.down_since_ms = 0;  // The two copies are compared, so it does not matter how long the link was down.
   report.sync_in_progress = false;  // That primary will not finish it.
-  return why_not_stand(report, has_copy, settings_);
+  return why_not_stand_here(local_, report, has_copy);
 }
 
 std::string Eligibility::why_not_succeed() const {

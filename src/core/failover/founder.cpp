@@ -7,11 +7,12 @@
 
 namespace vswim::core {
 
-void Founder::found(bool by_user) {
+void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
   const bool is_enabled = uses_.policy.is_enabled_as_cluster();
   uses_.policy.keep_enabled(is_enabled);
   // The saved gossip of a demoted server may be older than its demotion.
-  const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : uses_.policy.slots_to_carry();
+  const SlotSet slots =
+      cutover::was_demoted(local_) ? SlotSet{} : chosen_slots.value_or(uses_.policy.slots_to_carry());
   const auto text =
       "this node creates a new shard with the " + std::to_string(slots.count()) + " slots of the old one. ";
   out_.warn(by_user ? "failover: TAKEOVER without a majority: " + text +

@@ -25,7 +25,8 @@ class Founder : Component {
   };
   Founder(Services& services, Uses uses) : Component(services), uses_(uses) {}
 
-  void found(bool by_user);
+  // Without `chosen_slots`, the new shard gets the slots that this node knows the old one to have.
+  void found(bool by_user, const std::optional<SlotSet>& chosen_slots = {});
   void name_first_primary();  // of a new shard, whether it replaces another or not
   void join_winner();
 

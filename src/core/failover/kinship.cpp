@@ -89,11 +89,13 @@ bool Kinship::went_on() const {
          last_service() >= s_.served_since + settings_.lease_ttl;
 }
 
-std::optional<ShardId> Kinship::winner_by_user() const {
+std::optional<ShardId> Kinship::winner_by_user() const { return successor_of(view_, local_.shard()); }
+
+std::optional<ShardId> successor_of(const ClusterView& view, const ShardId& shard) {
   constexpr int longest_chain = 100;  // A faulty peer might publish a circle.
   std::optional<ShardId> last;
   for (int i = 0; VSWIM_RULE(heir) && i < longest_chain; ++i) {
-    const auto* text = view_.global().value(successor_key(last.value_or(local_.shard())));
+    const auto* text = view.global().value(successor_key(last.value_or(shard)));
     const auto next = text == nullptr ? std::nullopt : ShardId::parse(*text);
     if (!next) return last;
     last = next;
@@ -113,6 +115,8 @@ bool Kinship::claims_count(const NodeId& with) const {
   constexpr int leases_to_decide = 5;
   const auto* member = view_.member(with);
   if (member != nullptr && local_.lineage.kin(local_.shard(), member->shard) != Kin::none) return false;
+  // A shard that a user has replaced is about to drop its data, including the slots that it has gained while it was cut off.
+  if (member != nullptr && successor_of(view_, member->shard)) return false;
   const auto* founding = local_.lineage.founding(local_.shard());
   if (founding == nullptr || founding->by_user || view_.members_of(founding->of).empty()) return true;
   const auto linked = local_.linked_since.find(with);

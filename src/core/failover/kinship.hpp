@@ -47,5 +47,7 @@ class Kinship : Component {
 // A majority gets this long to respond. It may have to wait for a lease to end, and to elect a leader.
 inline Duration time_for_a_majority(const Settings& settings) { return settings.lease_ttl + seconds(1); }
 inline std::string successor_key(const ShardId& shard) { return "shard:" + shard.hex() + ":heir"; }
+// The shard that a user has founded in place of this one, or in place of that successor.
+std::optional<ShardId> successor_of(const ClusterView& view, const ShardId& shard);
 
 }  // namespace vswim::core

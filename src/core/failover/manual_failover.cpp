@@ -76,6 +76,22 @@ void ManualFailover::on_message(const NodeId& from, const FailoverWish& request)
   if (attempt_) out_.ask_for_facts(attempt_->primary);
 }
 
+// The request is repeated, so it must not start a second takeover.
+void ManualFailover::on_message(const NodeId& from, const PromotionRequest& request) {
+  if (view_.member(from) == nullptr || request.shard != local_.shard() || mode() == Mode::takeover) return;
+  const auto successor = uses_.kinship.winner_by_user();
+  if (operations_.is_moving_node() || (successor && local_.has_live_member(*successor))) return;
+  const auto reply = start(Mode::takeover);
+  if (mode() == Mode::takeover) {
+    attempt_->slots = request.slots;
+    // The sender has just tried to reach the lost region, so the time that has passed without a lease counts.
+    attempt_->phase =
+        Forcing{std::min(now_, uses_.kinship.leaseless_since()) + time_for_a_majority(settings_)};
+  }
+  if (const auto error = reply_error(reply); !error.empty())
+    out_.note(NoteLevel::info, "promotion: " + std::string(error));
+}
+
 // A busy primary cannot hand over, and SENTINEL FAILOVER is how people get past an endless script. Nobody can catch up with such
 // a primary, so the request goes on to a replica that has more.
 void ManualFailover::on_busy_primary(const NodeId& primary) {
@@ -164,8 +180,7 @@ void ManualFailover::step() {
     return local_.is_replica_role() ? end("failover: another node became primary meanwhile")
                                     : attempt_.reset();
   if (mode() == Mode::takeover && (majority_is_silent() || clock_.due(attempt_->deadline))) {
-    attempt_.reset();
-    return uses_.founder.found(true);
+    return uses_.founder.found(true, std::exchange(attempt_, std::nullopt)->slots);
   }
   if (is_alone) return;
   if (clock_.due(attempt_->deadline)) return end("failover: the manual failover timed out, nothing changed");

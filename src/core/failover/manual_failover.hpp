@@ -22,6 +22,7 @@ class ManualFailover : Component {
   Reply start(Mode mode);
   void on_message(const NodeId& from, const FailoverWish& request);
   void on_message(const NodeId& from, const HandOverOffer& offer);
+  void on_message(const NodeId& from, const PromotionRequest& request);
   void on_busy_primary(const NodeId& primary);
   void step();
   void reset() { attempt_.reset(); }
@@ -45,6 +46,7 @@ class ManualFailover : Component {
     Instant deadline;
     std::variant<Requesting, Proposing, Forcing> phase;
     Instant next_check{};
+    std::optional<SlotSet> slots{};  // for the shard that it founds
   };
   Reply take_over_alone();
   bool is_awaiting_offer() const;

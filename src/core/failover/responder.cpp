@@ -44,7 +44,9 @@ void Responder::on_message(const NodeId& from, const RestartNotice& received) {
   RestartNotice notice = received;
   if (!received.ancestor.is_nil() && !has_same_ancestor) notice.version = {};
   const bool is_empty = came_back_empty(notice.keys, notice.loaded_offset);
-  const RestartRival own{version, engine_.offset, engine_.keys, eligibility_.is_synced(),
+  // A remote replica cannot take over in case of doubt, so it must not keep a primary with a complete file from resuming.
+  const RestartRival own{version, engine_.offset, engine_.keys,
+                         eligibility_.is_synced() && !local_.is_remote(local_.self()),
                          confirmed_.is_complete() && !supersedes(log_.served(), version)};
   const bool counts = copy_.grade() >= grade_against_restarted(is_empty);
   const Age age = age_beside_primary(own, notice.version);

@@ -121,6 +121,7 @@ RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& pe
   for (const auto& peer : peers) {
     if (is_silent(peer)) continue;
     view.answers.push_back(s_.responses.at(peer));
+    view.remote_has_more |= local_.is_remote(peer) && !is_known_empty(peer) && !has_everything(local_);
     // A replica that has promised to stand and has not by now is prevented from it. An empty primary waits for it all the same,
     // and every primary waits for one that has the confirmed writes.
     const auto promise = asking.promised.find(peer);
@@ -146,6 +147,14 @@ void Restart::ask_returning_replicas() {
   std::erase_if(s_.responses, [&](const auto& one) { return !view_.is_alive(one.first); });
   auto peers = local_.reachable_peers();
   std::erase_if(peers, [&](const NodeId& peer) { return is_known_empty(peer); });
+  // A remote replica cannot take over. So this node stops serving instead, unless a user has already overruled that.
+  const auto is_remote_copy = [&](const NodeId& peer) {
+    return local_.is_remote(peer) && s_.responses.contains(peer);
+  };
+  if (!s_.stays_down && std::ranges::any_of(peers, is_remote_copy)) {
+    s_.was_elected = s_.saw_other_primary = false;
+    s_.phase = Waiting{};
+  }
   if (!peers.empty()) ask(peers);
 }
 
@@ -203,9 +212,11 @@ void Restart::step_asking(Asking& asking) {
   if (verdict == RestartVerdict::resume)
     return resume(asking, s_.responses.empty() ? "no replica answers" : "no replica is taking over");
   if (verdict == RestartVerdict::stay_down && !std::exchange(s_.stays_down, true))
-    out_.warn(
-        "restart: this node came back empty and the replica that has the data may not take over "
-        "automatically, so the shard stays down; fail over to that replica manually");
+    out_.warn(view.remote_has_more
+                  ? "restart: a replica in another region has newer data, so the shard stays down. CLUSTER "
+                    "FAILOVER FORCE at that replica keeps its data, and at this server discards it"
+                  : "restart: this node came back empty and the replica that has the data may not take over "
+                    "automatically, so the shard stays down; fail over to that replica manually");
   if (verdict != RestartVerdict::wait || !view.keeper_silent || !view.patience_over) return;
   const auto silent =
       joined(awaited_holders(), ", ", [&](const NodeId& node) { return local_.name_of(node); });

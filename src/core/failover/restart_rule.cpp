@@ -31,6 +31,7 @@ RestartVerdict judge_restart(const RestartView& view) {
   if (std::any_of(view.answers.begin(), view.answers.end(), stands)) return RestartVerdict::wait;
   if (view.unanswered > 0 && !view.patience_over) return RestartVerdict::wait;
   if (view.keeper_silent) return RestartVerdict::wait;
+  if (view.remote_has_more && VSWIM_RULE(region_restart)) return RestartVerdict::stay_down;
   const bool somebody_has_data =
       std::any_of(view.answers.begin(), view.answers.end(),
                   [](const auto& answer) { return answer.has_copy && answer.keys > 0; });

@@ -32,9 +32,10 @@ struct RestartView {
   std::uint64_t keys = 0;  // the restarted primary's own
   std::uint64_t loaded_offset = 0;
   std::vector<RestartAnswer> answers;
-  std::size_t unanswered = 0;  // reachable replicas that said nothing yet
-  bool patience_over = false;  // silent ones count as unreachable from now on
-  bool keeper_silent = false;  // of those that have writes that were confirmed, however long it takes
+  std::size_t unanswered = 0;    // reachable replicas that said nothing yet
+  bool patience_over = false;    // silent ones count as unreachable from now on
+  bool keeper_silent = false;    // of those that have writes that were confirmed, however long it takes
+  bool remote_has_more = false;  // A replica in another region has keys, and may be newer.
 };
 // Primary: may it resume?
 RestartVerdict judge_restart(const RestartView& view);

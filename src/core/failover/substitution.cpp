@@ -35,7 +35,8 @@ std::uint64_t Substitution::fitness() const {
   if (local_.is_stopping() || !uses_.eligibility.why_not_force().empty()) return unfit;
   const bool is_named = view_.primary_of(local_.shard()) == local_.self();
   const bool has_slots = log_.slots().owns_any() || uses_.policy.slots_to_carry().any();
-  if (!has_slots || (!is_named && settings_.replica_no_failover)) return unfit;
+  if (!has_slots || (!is_named && (settings_.replica_no_failover || local_.is_remote(local_.self()))))
+    return unfit;
   return !copy_.is_current() ? loaded : is_named ? primary : in_sync;
 }
 

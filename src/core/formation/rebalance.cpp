@@ -36,6 +36,17 @@ std::vector<ShardSlots> take_surplus(const LocalNode& local, const Picture& pict
   return surplus;
 }
 
+// Slots leave their home region only if no shard is left there.
+std::vector<SlotMove> plan_moves_at_home(const LocalNode& local, std::vector<ShardSlots> sharers,
+                                         std::vector<ShardSlots> leavers) {
+  const auto is_elsewhere = [&](const ShardSlots& one) {
+    return regions_differ(local.settings.region, local.home_of(one.shard));
+  };
+  if (!std::ranges::all_of(sharers, is_elsewhere)) std::erase_if(sharers, is_elsewhere);
+  std::erase_if(leavers, is_elsewhere);
+  return plan_slot_moves(sharers, leavers);
+}
+
 bool has_all_copies(const LocalNode& local, const PlacedShard& shard) {
   return shard.members.size() > replicas_per_shard(local) &&
          std::ranges::all_of(shard.members, &PlacedServer::has_data);
@@ -84,7 +95,7 @@ void Rebalance::tick() {
       std::ranges::any_of(table_.mode, [](SlotMode mode) { return mode != SlotMode::stable; });
   if (!changes_.may_move() || are_slots_moving || now_ < std::max(s_.retry_at, s_.sharers_since + quiet_time))
     return;
-  auto moves = plan_slot_moves(sharers, surplus);
+  auto moves = plan_moves_at_home(local_, sharers, surplus);
   std::erase_if(moves, [&](const SlotMove& move) { return !may_receive.at(move.to); });
   give(moves, "rebalancing: slots ");
 }
@@ -118,7 +129,7 @@ bool Rebalance::give_all_away() {
     return one.shard == local_.shard() || one.members.size() > replicas_per_shard(local_);
   };
   if (all_serve(local_, picture) && std::ranges::all_of(picture.shards, is_complete) &&
-      give(plan_slot_moves(others, {{local_.shard(), own}}),
+      give(plan_moves_at_home(local_, others, {{local_.shard(), own}}),
            "shutdown: nobody else has this shard's data. Before this server ends, slots "))
     s_.emptying = {own.count()};
   return s_.emptying && now_ < s_.gave_at + taker_timeout;

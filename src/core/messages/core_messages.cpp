@@ -45,6 +45,14 @@ constexpr Overloaded layout{
     [](auto& io, Is<WithdrawnQuestion> auto& m) { return io("withdrawn?", m.shard, m.number); },
     [](auto& io, Is<Withdrawn> auto& m) { return io("withdrawn", m.shard, m.number); },
     [](auto& io, Is<FailoverWish> auto& m) { return io("failover!", m.shard); },
+    [](auto& io, Is<PositionRequest> auto& m) {
+      return io("position?", m.shard, m.session, m.sent_us, m.history);
+    },
+    [](auto& io, Is<PositionResponse> auto& m) {
+      auto& asked = m.request;
+      return io("position", asked.shard, asked.session, asked.sent_us, asked.history, m.offset, m.revision);
+    },
+    [](auto& io, Is<PromotionRequest> auto& m) { return io("promote!", m.shard, OrDash{m.slots}); },
     [](auto& io, Is<LinkQuestion> auto& m) { return io("link?", m.shard); },
     [](auto& io, Is<LinkAnswer> auto& m) {
       return io("link", m.shard, m.offset, OrDash{m.history}, OrDash{m.link});

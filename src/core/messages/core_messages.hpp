@@ -135,11 +135,27 @@ struct KeysAnswer {
 struct FailoverWish {  // to a replica: a user wants it to begin a planned failover
   ShardId shard;
 };
+// A replica measures the age of its copy with these (regions/copy_age.hpp).
+struct PositionRequest {
+  ShardId shard;
+  std::uint64_t session = 0,
+                sent_us = 0;  // The response repeats these. The time counts from the replica's start.
+  std::string history;
+};
+struct PositionResponse {  // from a primary with a lease
+  PositionRequest request;
+  std::uint64_t offset = 0;    // It includes all writes that were acknowledged before the request arrived.
+  std::uint64_t revision = 0;  // of the shard log
+};
+struct PromotionRequest {  // SWIM.REGION PROMOTE asks a replica for a takeover with these slots.
+  ShardId shard;
+  SlotSet slots;
+};
 using CoreMessage =
     std::variant<OffsetQuestion, OffsetAnswer, RestartNotice, RestartAnswer, ClaimQuestion, ClaimAnswer,
                  HandOverRequest, HandOverOffer, TakeQuestion, TakeAnswer, TakeOffer, MoveQuestion,
                  MoveConsent, DealQuestion, DealGrant, WithdrawnQuestion, Withdrawn, LinkQuestion, LinkAnswer,
-                 KeysQuestion, KeysAnswer, FailoverWish>;
+                 KeysQuestion, KeysAnswer, FailoverWish, PositionRequest, PositionResponse, PromotionRequest>;
 
 constexpr std::size_t core_message_bytes_max = 256 * 1024;
 

@@ -69,6 +69,8 @@ constexpr auto nodes = list_of(id<NodeId>);
 constexpr auto voters = list_of(Format{&voter_text, &parse_voter});
 constexpr Format some_slots{[](const SlotSet& slots) { return slots_text(slots, slot_ranges_max); },
                             &parse_some_slots};
+constexpr Format all_slots{[](const SlotSet& slots) { return slots_text(slots, slot_count); },
+                           &parse_some_slots};
 constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::always},
                             Field{"lease", &Facts::lease_ms, number(), Rule::always},
                             Field{"serves", &Facts::serves, flag()},
@@ -102,6 +104,12 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"confirming", &Facts::confirming_replicas, number()},
                             Field{"fitness", &Facts::fitness, number()},
                             Field{"version", &Facts::version, version(), Rule::lenient},
+                            Field{"age", &Facts::age_ms, number()},
+                            Field{"complete", &Facts::complete_slots, all_slots},
+                            Field{"leaving", &Facts::leaving_slots, all_slots},
+                            Field{"arriving", &Facts::arriving_slots, all_slots},
+                            Field{"home", &Facts::home, word, Rule::lenient},
+                            Field{"copy", &Facts::has_copy, flag()},
                             Field{"awaits", &Facts::awaits, nodes},
                             Field{"seen", &Facts::seen, list_of(Format{&seen_text, &parse_seen})}};
 }  // namespace fact_record

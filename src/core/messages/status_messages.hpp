@@ -73,6 +73,11 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
                 setting_fingerprint = 0;  // shared::Fingerprints
   bool shared_is_unconfirmed = false, shared_has_failed = false,
        ignores_managed_users = false;  // about SWIM.ALL
+  std::uint64_t age_ms = 0;            // This replica's copy is less old than this; 0 if that is not known.
+  // Only servers with a region send the rest. The age holds for the complete slots, and the others are moving.
+  SlotSet complete_slots{}, leaving_slots{}, arriving_slots{};
+  std::string home{};
+  bool has_copy = false;  // A takeover could use it.
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 

@@ -1,6 +1,7 @@
 #include "core/migration/exports.hpp"
 
 #include "base/assert.hpp"
+#include "core/failover/kinship.hpp"
 #include "core/node/slot_batch.hpp"
 
 namespace vswim::core {
@@ -113,6 +114,16 @@ void Exports::step_fenced(const JobId& id, const ExportRegister& reg, Job& job) 
     end_attempt(job);
     job.end_reason.clear();
     return close(id, job);
+  }
+  // A target that a takeover has replaced never responds. Its successor has either claimed the slots, or has left them here.
+  const auto successor = successor_of(view_, reg.target);
+  const auto* founding = successor ? local_.lineage.founding(*successor) : nullptr;
+  if (founding != nullptr && (founding->slots & reg.slots).none() && operations_.may_follow(job.write)) {
+    job.fail("the target shard was replaced by a takeover");
+    const auto reclaim = [&](Slot slot, const SlotEntry&) {
+      return SlotEntry{SlotState::active, next_claim(local_.claim_seen(slot)), {}};
+    };
+    return close(id, job, slot_batch(local_, fenced_slots(local_, reg), reclaim));
   }
   const bool has_sent_all = job.copy && job.copy->stage == ExportCopy::Stage::end_told;
   if (!job.is_abandoning()) records_.update(id, false, has_sent_all ? "failover-granted" : "failover-paused");

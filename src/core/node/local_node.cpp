@@ -75,6 +75,27 @@ std::string LocalNode::name_of(const ShardId& of) const {
                  : "shard " + of.hex().substr(0, 8) + ", whose primary is not known";
 }
 
+std::string_view LocalNode::region_of(const NodeId& node) const {
+  if (node == self()) return settings.region;
+  const auto* info = view.info(node);
+  return info == nullptr ? std::string_view() : info->region;
+}
+
+// The members go by the log, so that a primary that is forgotten or restarts with another region does not change their home.
+std::string_view LocalNode::home_of(const ShardId& of) const {
+  if (of == shard() && !primary_here && !log.home().empty() && log.slots().owns_any()) return log.home();
+  const auto* meta = view.shard(of);
+  auto primary = meta != nullptr ? meta->primary : std::nullopt;
+  if (of == shard() && log.primaryship()) primary = log.primaryship()->node;
+  return primary ? region_of(*primary) : std::string_view();
+}
+
+bool LocalNode::is_remote(const NodeId& node) const {
+  const auto region = region_of(node);
+  const auto* member = region.empty() ? nullptr : view.member(node);
+  return member != nullptr && regions_differ(region, home_of(member->shard));
+}
+
 std::optional<ShardId> LocalNode::owner_of(Slot slot) const {
   const auto owner = table.owner[slot];
   return owner < table.routes.size() ? std::optional(table.routes[owner].shard) : std::nullopt;

@@ -121,6 +121,15 @@ struct LocalNode {
   std::string name_of(const NodeId& id) const;   // "ip:port (id)", for the server log
   std::string name_of(const ShardId& of) const;  // "the shard of ip:port (id)"
 
+  // ---- regions; a name is empty if there is none, or if it is not known ----
+  std::string_view region_of(const NodeId& node) const;
+  std::string_view home_of(const ShardId& of) const;  // the region of its primary
+  bool is_remote(const NodeId& node) const;           // It is in another region than its shard's home.
+  // It becomes the primary only if a user asks for that.
+  bool never_takes_over(const NodeId& node) const {
+    return says(node, &NodeInfo::no_failover) || is_remote(node);
+  }
+
   // ---- slots ----
   std::optional<ShardId> owner_of(Slot slot) const;  // These five go by the routing table.
   SlotSet slots_of(const ShardId& of) const;

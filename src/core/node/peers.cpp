@@ -55,12 +55,13 @@ std::pair<bool, std::uint32_t> preference_of(const LocalNode& local, const NodeI
 std::optional<NodeId> best_successor(const LocalNode& local, std::vector<NodeId> replicas, bool by_user) {
   std::erase_if(replicas, [&](const NodeId& node) {
     return !local.says(node, &NodeInfo::takes_wishes) || !local.view.is_alive(node) ||
-           (local.says(node, &NodeInfo::no_failover) && !by_user);
+           (local.never_takes_over(node) && !by_user);
   });
   const auto best = std::ranges::max_element(replicas, {}, [&](const NodeId& node) {
     const auto told = local.view.offset(node).value_or(OffsetRegister{});
     const auto& info = *local.view.info(node);
-    return std::tuple(told.may_stand, !info.lacks_link, -std::int64_t{info.rank()}, told.offset);
+    return std::tuple(!local.is_remote(node), told.may_stand, !info.lacks_link, -std::int64_t{info.rank()},
+                      told.offset);
   });
   return best == replicas.end() ? std::nullopt : std::optional(*best);
 }

@@ -6,6 +6,27 @@
 
 namespace vswim::core {
 
+namespace {
+
+// A region keeps a copy unless all of it is drained. The home of a set also keeps swim.replicas replicas, because a set does not
+// count its remote ones in that setting.
+bool is_needed_in_its_region(const LocalNode& local, const std::vector<NodeId>& remaining) {
+  if (local.settings.region.empty()) return false;
+  const auto is_near = [&](const NodeId& node) {
+    return !regions_differ(local.settings.region, local.region_of(node));
+  };
+  const auto stays_near = [&](const auto& one) {
+    return is_near(one.first) && local.view.is_alive(one.first) && !local.is_draining(one.first) &&
+           !local.says(one.first, &NodeInfo::arbiter);
+  };
+  const auto copies = std::ranges::count_if(remaining, is_near);
+  if (local.table.policy.has_one_shard && !local.is_remote(local.self()))
+    return copies <= local.settings.replicas;
+  return copies == 0 && std::ranges::any_of(local.view.members(), stays_near);
+}
+
+}  // namespace
+
 std::vector<NodeId> Draining::remaining_copies() const {
   auto peers = local_.reachable_peers();
   std::erase_if(peers, [&](const NodeId& peer) {
@@ -13,7 +34,8 @@ std::vector<NodeId> Draining::remaining_copies() const {
     if (info == nullptr || info->draining || info->health != "online" || info->lacks_link || info->lacks_file)
       return true;
     const bool is_primary = peer == log_.primaryship()->node;
-    return !is_primary && !info->no_failover && !view_.offset(peer).value_or(OffsetRegister{}).may_stand;
+    return !is_primary && !local_.never_takes_over(peer) &&
+           !view_.offset(peer).value_or(OffsetRegister{}).may_stand;
   });
   return peers;
 }
@@ -22,7 +44,7 @@ std::vector<NodeId> Draining::remaining_copies() const {
 bool Draining::is_needed_for_confirmed_writes(const std::vector<NodeId>& remaining) const {
   const auto& list = log_.in_sync();
   return list && std::ranges::any_of(remaining, [&](const NodeId& node) {
-           return !list->value.nodes.contains(node) && !local_.says(node, &NodeInfo::no_failover);
+           return !list->value.nodes.contains(node) && !local_.never_takes_over(node);
          });
 }
 
@@ -46,7 +68,8 @@ void Draining::tick() {
   const auto remaining = remaining_copies();
   const auto needed = 1 + std::max(settings_.replicas, static_cast<std::int64_t>(settings_.replicas_needed));
   if (std::ssize(remaining) < needed || is_needed_for_confirmed_writes(remaining)) return;
-  const auto may_succeed = [&](const NodeId& node) { return !local_.says(node, &NodeInfo::no_failover); };
+  if (is_needed_in_its_region(local_, remaining)) return;
+  const auto may_succeed = [&](const NodeId& node) { return !local_.never_takes_over(node); };
   if (std::cmp_less_equal(std::ranges::count_if(remaining, may_succeed), settings_.confirming_replicas))
     return;
   if (local_.primary_here) return hand_over(remaining);

@@ -7,16 +7,18 @@ namespace {
 PlacedServer placed(const LocalNode& local, const contract::Member& member) {
   const auto host = member.address.has_ip() ? member.address.ip_text() : "";
   const bool may_take_over = !local.says(member.id, &NodeInfo::no_failover);
+  const std::string region(local.region_of(member.id));
   if (member.id == local.self())
-    return {member.id,           member.shard, host, local.settings.availability_zone,
-            !local.lacks_data(), may_take_over};
+    return {member.id,           member.shard,  host,  local.settings.availability_zone,
+            !local.lacks_data(), may_take_over, region};
   const auto* info = local.view.info(member.id);
   return {member.id,
           member.shard,
           host,
           info == nullptr ? "" : info->zone,
           info != nullptr && info->health == "online",
-          may_take_over};
+          may_take_over,
+          region};
 }
 
 }  // namespace
@@ -37,6 +39,7 @@ Picture picture_of(const LocalNode& local) {
       settings.allow_replica_migration && settings.migration_barrier <= settings.replicas;
   for (const auto& [shard, members] : local.view.shards()) {
     PlacedShard known{shard, {}, local.view.primary_of(shard)};
+    known.home = local.home_of(shard);
     bool is_alive = false;
     for (const auto& node : members) {
       if (local.view.is_alive(node)) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 #include <tuple>
+#include <utility>
 
 namespace vswim::core {
 
@@ -70,7 +71,48 @@ const PlacedShard& first_stop(const PlacedServer& server, const PlacedShard& vac
   return vacant;
 }
 
+std::ptrdiff_t copies_in(const std::vector<PlacedServer>& servers, const std::string& region) {
+  return std::ranges::count(servers, region, &PlacedServer::region);
+}
+
+// The copies of a shard are spread evenly over the regions, and the home gets the odd one.
+Plan place_across_regions(Picture picture, std::size_t replicas) {
+  Plan plan;
+  // It adds a server from a region in which the shard has no more than this many copies.
+  const auto add_best = [&](PlacedShard& shard, std::size_t copies, bool only_at_home) {
+    if (copies > 0 && shard.members.size() > replicas) return false;
+    const auto is_unwanted = [&](const PlacedServer& one) {
+      return std::cmp_greater(copies_in(shard.members, one.region), copies) ||
+             (copies == 0 && one.region.empty()) || (only_at_home && one.region != shard.home);
+    };
+    const auto best = std::ranges::min_element(picture.free, {}, [&](const PlacedServer& one) {
+      return std::pair(is_unwanted(one), cost(one, shard));
+    });
+    if (best == picture.free.end() || is_unwanted(*best)) return false;
+    plan[best->id] = shard.shard;
+    shard.members.push_back(*best);
+    picture.free.erase(best);
+    return true;
+  };
+  for (std::size_t copies = 0; copies <= replicas; ++copies) {
+    for (auto& shard : picture.shards) add_best(shard, copies, true);
+    for (bool has_added = true; std::exchange(has_added, false);) {
+      for (auto& shard : picture.shards) has_added |= add_best(shard, copies, false);
+    }
+  }
+  return plan;
+}
+
+bool spans_regions(const Picture& picture) {
+  std::set<std::string_view> regions;
+  for (const auto& server : picture.free) regions.insert(server.region);
+  for (const auto& shard : picture.shards) regions.insert(shard.home);
+  regions.erase("");
+  return regions.size() > 1;
+}
+
 Plan place_free_servers(const Picture& picture, std::size_t replicas) {
+  if (replicas > 0 && spans_regions(picture)) return place_across_regions(picture, replicas);
   const auto places = vacancies(picture.shards, replicas, picture.free.size());
   auto servers = picture.free;
   while (swap_any(servers, places)) {
@@ -125,6 +167,7 @@ std::optional<Offer> best_for(const PlacedShard& orphan, std::vector<Donor>& don
   for (auto& donor : donors) {
     if (donor.replicas.size() != most) continue;
     for (const auto& replica : donor.replicas) {
+      if (!replica.region.empty() && copies_in(donor.replicas, replica.region) == 1) continue;
       const bool other = !replica.zone.empty() && !zone.empty() && replica.zone != zone;
       const Offer offer{&donor, replica.id, cost(replica, orphan), !other,
                         zones_of(donor, replica.id) < zones_of(donor, {})};
@@ -162,16 +205,18 @@ std::vector<PlacedServer> PlacedShard::good_replicas() const {
 }
 
 std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards) {
-  std::map<std::string, std::size_t> hosts, zones;
+  std::map<std::string, std::size_t> regions, hosts, zones;
   std::vector<const PlacedServer*> left;
   left.reserve(servers.size());
   for (const auto& server : servers) left.push_back(&server);
   std::vector<ShardId> chosen;
   while (chosen.size() < shards && !left.empty()) {
     const auto order = [&](const PlacedServer* server) {
-      return std::tuple(server != servers.data(), hosts[server->host], zones[server->zone], server->id);
+      return std::tuple(server != servers.data(), regions[server->region], hosts[server->host],
+                        zones[server->zone], server->id);
     };
     const auto best = std::ranges::min_element(left, {}, order);
+    ++regions[(*best)->region];
     ++hosts[(*best)->host];
     ++zones[(*best)->zone];
     chosen.push_back((*best)->shard);

@@ -19,6 +19,7 @@ struct PlacedShard {
   bool bereaved = false;              // others are FAIL
   bool orphaned = false;              // is owed a replica
   bool can_wait = false;  // Draining members keep its copies until a replica of another shard has come.
+  std::string home{};
   bool keeps_its_primary() const;  // That one is neither FAIL nor draining.
   std::vector<PlacedServer> good_replicas() const;
 };
@@ -28,12 +29,13 @@ struct Picture {
   std::vector<PlacedShard> without;  // slots, but with replicas
 };
 
-// Spread over hosts, then over zones. The first server is always among them.
+// Spread over regions, then over hosts, then over zones. The first server is always among them.
 std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards);
 
 // Free servers go where `replicas` are not there yet: to the shard with the fewest first, to another host than the others of
 // their shard, and to another zone, if that can be had for all. Who is not named is not needed.
 // If a shard can wait, and a replica of a complete shard would suit it better, the free server replaces that replica instead.
+// With regions, each shard first gets a copy in every region, even beyond `replicas`, and never gives up its last one there.
 // Orphans that get none of them take one replica each, of the shard that has most, which keeps at least one and at least
 // `barrier`. Among those of equal number: one that shares least with the orphan; then one whose zone is not the orphan's primary's, so that the orphaned shard spans two;
 // then one whose shard keeps as many zones as it has; then the lowest node id.

@@ -58,10 +58,18 @@ std::vector<PlacedShard> new_shards(const LocalNode& local, Picture picture) {
   const auto needed = plan_replicas(picture, replicas, 1);
   auto& spare = picture.free;
   std::erase_if(spare, [&](const PlacedServer& server) { return needed.contains(server.id); });
-  for (const auto& id :
-       choose_primaries(spare, std::min(count - shards.size(), spare.size() / (1 + replicas)))) {
+  const auto wanted = std::min(count - shards.size(), spare.size() / (1 + replicas));
+  // Slots stay in their region, so a new shard gets any only where others are at home.
+  std::erase_if(spare, [&](const PlacedServer& server) {
+    const auto is_elsewhere = [&](const PlacedShard& shard) {
+      return regions_differ(shard.home, server.region);
+    };
+    return !picture.shards.empty() && std::ranges::all_of(picture.shards, is_elsewhere);
+  });
+  for (const auto& id : choose_primaries(spare, wanted)) {
     const auto& primary = *std::ranges::find(spare, id, &PlacedServer::shard);
     shards.push_back({id, {primary}, primary.id});
+    shards.back().home = primary.region;
   }
   return shards;
 }

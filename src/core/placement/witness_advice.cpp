@@ -13,6 +13,7 @@ void WitnessAdvice::tick() {
   for (const auto& [node, member] : view_.members()) {
     const auto* info = view_.info(node);
     if (info != nullptr && !info->zone.empty()) costs[node].zone = hash64(info->zone) | 1U;  // never 0
+    if (regions_differ(settings_.region, local_.region_of(node))) costs[node].is_remote = true;
   }
   for (const auto& route : table_.routes) {
     const auto* meta = view_.shard(route.shard);
@@ -24,7 +25,7 @@ void WitnessAdvice::tick() {
   }
   std::vector<contract::WitnessCost> list;
   list.reserve(costs.size());
-  for (const auto& [node, said] : costs) list.push_back({node, said.cost, said.zone});
+  for (const auto& [node, said] : costs) list.push_back({node, said.cost, said.zone, said.is_remote});
   if (std::exchange(costs_, list) != list) out_.operate(contract::WitnessCosts{std::move(list)});
 }
 

@@ -25,10 +25,15 @@ namespace vswim::core {
 
 constexpr std::uint32_t default_priority = 100;  // of replica-priority
 
+// A server without a region is near to all others.
+inline bool regions_differ(std::string_view a, std::string_view b) {
+  return !a.empty() && !b.empty() && a != b;
+}
+
 struct NodeInfo {
   std::uint16_t port = 0, tls_port = 0, bus_port = 0;
   std::string ip;  // announced; empty: as the provider reaches the node
-  std::string hostname, human_name, zone;
+  std::string hostname, human_name, zone, region;
   std::string client_ipv4, client_ipv6;  // what clients are told instead of ip; ports likewise
   std::uint16_t client_port = 0, client_tls_port = 0;
   bool no_failover = false;
@@ -44,6 +49,7 @@ struct NodeInfo {
   bool lacks_file = false;     // as in EngineReport
   bool is_no_seed = false;     // This server of a set has swim.seeds, and is not known to be among them.
   bool deaf = false;           // no datagrams come to its bus port
+  bool knows_regions = false;  // It understands PositionRequest and PromotionRequest.
   bool takes_wishes = false;   // it knows FailoverWish
   bool compares_versions = false;  // It understands the DataVersion in messages.
   bool slotless = false;           // its clients know nothing of slots (policy/policy.hpp)

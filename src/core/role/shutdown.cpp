@@ -18,7 +18,8 @@ void Shutdown::enter(ShutdownPhase phase, Instant deadline) {
 
 bool Shutdown::has_candidates() const {
   return std::ranges::any_of(local_.reachable_peers(), [&](const NodeId& peer) {
-    return attempt_->is_failover_asked || !local_.says(peer, &NodeInfo::no_failover);
+    return !local_.is_remote(peer) &&
+           (attempt_->is_failover_asked || !local_.says(peer, &NodeInfo::no_failover));
   });
 }
 
@@ -30,6 +31,7 @@ bool Shutdown::may_have_returning_replica() const {
 // Returns null unless that replica may be named. One with cluster-replica-no-failover may be on request, after the others.
 const OffsetAnswer* Shutdown::offset_of_candidate(const NodeId& node) const {
   constexpr Duration turn_of_others = milliseconds(750);
+  if (local_.is_remote(node)) return nullptr;
   const auto* said = changes_.offsets.answer(node, attempt_->offsets_since);
   if (said == nullptr || said->may_stand) return said;
   const bool is_last_resort =

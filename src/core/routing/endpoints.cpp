@@ -15,6 +15,8 @@ NodeInfo own_info(const Settings& settings, bool loading) {
   info.hostname = settings.announce_hostname;
   info.human_name = settings.announce_human_name;
   info.zone = settings.availability_zone;
+  info.region = settings.region;
+  info.knows_regions = settings.knows_regions;
   info.client_ipv4 = settings.announce_client_ipv4;
   info.client_ipv6 = settings.announce_client_ipv6;
   info.client_port = settings.announce_client_port;

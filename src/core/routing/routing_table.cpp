@@ -31,10 +31,20 @@ Decision decide_own(const RoutingTable& table, const RouteQuery& query, Instant 
                                                                       : Decision::clusterdown;
 }
 
+// The age of the copy takes the place of the lease.
+Decision decide_bounded(const RoutingTable& table, const RouteQuery& query, Instant now) {
+  if (!table.cluster_ok && (!query.allow_reads_when_down || query.write)) return Decision::clusterdown;
+  const auto owner = table.owner[query.slot];
+  if (owner == table.own_route && replica_reads(table, query) && table.read_bound.allows(query.slot, now))
+    return Decision::serve;
+  return table.routes[owner].known ? Decision::moved : Decision::clusterdown;
+}
+
 // As a replica of the other cluster would.
 Decision decide_outside(const RoutingTable& table, const RouteQuery& query, Instant now) {
   if (table.outside_of(query.slot) == nullptr) return Decision::clusterdown;
-  const bool reads = query.readonly_client && !query.write && table.copied(query.slot);
+  const bool reads = query.readonly_client && !query.write && table.copied(query.slot) &&
+                     (!table.read_bound.is_set || query.of_channel);
   return reads && leased(table, now) ? Decision::serve : Decision::moved;
 }
 
@@ -45,6 +55,8 @@ Decision decide(const RoutingTable& table, const RouteQuery& query, Instant now)
   const auto owner = table.owner[query.slot];
   if (owner == RoutingTable::unowned) return decide_outside(table, query, now);
   if (table.handed_over) return table.routes[owner].known ? Decision::moved : Decision::clusterdown;
+  if (table.replica_here && table.read_bound.is_set && !query.of_channel)
+    return decide_bounded(table, query, now);
   if (!healthy(table, now) && (!query.allow_reads_when_down || query.write)) return Decision::clusterdown;
   if (table.mode[query.slot] == SlotMode::importing && query.asking && table.primary_here) {
     if (!leased(table, now)) return Decision::clusterdown;

@@ -42,6 +42,14 @@ struct OutsideRoutes {  // of another cluster, which has the slots that nobody h
   std::uint16_t copied = 0xffff;  // whose data is here
 };
 
+struct ReadBound {                           // swim.replica-max-age-ms (regions/copy_age.hpp)
+  bool is_set = false, is_measured = false;  // A remote replica measures its age even without a bound.
+  Instant until = Instant::long_ago();       // The copy of `slots` is recent enough before this time.
+  SlotSet slots;
+  bool allows(Slot slot, Instant now) const { return !is_set || (now < until && slots[slot]); }
+  bool allows_keyless(Instant now) const { return !is_set || now < until; }
+};
+
 struct RoutingTable {
   static constexpr std::uint16_t unowned = 0xffff;
 
@@ -63,6 +71,7 @@ struct RoutingTable {
     return outside_of(slot) != nullptr && outside->owner[slot] == outside->copied;
   }
 
+  ReadBound read_bound;
   DataPolicy policy = cluster_policy;
   bool awaits_cutover = false;  // Its slots are still served by a source cluster.
   bool awaits_configuration =

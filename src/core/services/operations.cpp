@@ -4,6 +4,27 @@
 
 namespace vswim::core {
 
+namespace {
+
+// A failover does not wait for replicas in other regions, which neither serve as the primary nor take over by themselves. An entry
+// about slots does, because their bounded reads depend on it. The entry fails if another primary has been named since.
+std::vector<NodeId> unaffected_by(const LocalNode& local, const contract::Batch& batch) {
+  const auto is_about_failover = [](const contract::Write& write) {
+    return write.key == primaryship_key || write.key == in_sync_key || write.key == served_key ||
+           write.key == home_key;
+  };
+  const auto& named = local.log.primaryship();
+  if (local.settings.region.empty() || !named) return {};
+  if (!std::ranges::all_of(batch, is_about_failover) && VSWIM_RULE(region_l14)) return {};
+  auto members = local.shard_members();
+  std::erase_if(members, [&](const NodeId& node) {
+    return node == named->node || !regions_differ(local.settings.region, local.region_of(node));
+  });
+  return members;
+}
+
+}  // namespace
+
 Ticket Operations::submit(contract::Operation operation, Then then) {
   last_ = last_.next();
   const auto set_ticket = [&](auto& one) {
@@ -16,7 +37,8 @@ Ticket Operations::submit(contract::Operation operation, Then then) {
 }
 
 Ticket Operations::write_log(contract::Batch batch, Then then) {
-  return submit(contract::UpdateShardLog{{}, std::move(batch)}, std::move(then));
+  auto unaffected = unaffected_by(local_, batch);
+  return submit(contract::UpdateShardLog{{}, std::move(batch), std::move(unaffected)}, std::move(then));
 }
 
 Ticket Operations::write_gossip(contract::Batch batch, contract::Scope scope) {

@@ -20,6 +20,7 @@ class LagMeter {
   std::optional<Duration> lag(Instant now) const {
     return complete_at_ ? std::optional(now - *complete_at_) : std::nullopt;
   }
+  Instant complete_at() const { return complete_at_.value_or(Instant::long_ago()); }
 
  private:
   struct Sample {

@@ -5,6 +5,7 @@
 
 #include "base/joined.hpp"
 #include "core/status/places.hpp"
+#include "core/status/region_advice.hpp"
 #include "core/status/unowned.hpp"
 
 namespace vswim::core::status {
@@ -404,6 +405,7 @@ std::string summary(const Cluster& cluster, const Verdict& verdict) {
 }
 
 std::string what(const Cluster& cluster, const Finding& finding) {
+  if (auto advice = region_advice(cluster, finding)) return std::move(advice->problem);
   if (finding.cause == Cause::following)
     return finding.level == Level::down
                ? "a primary that this cluster follows does not answer. " + age_of_copy(cluster)
@@ -455,6 +457,7 @@ std::string what(const Cluster& cluster, const Finding& finding) {
 }
 
 std::string remedy(const Cluster& cluster, const Finding& finding) {
+  if (auto advice = region_advice(cluster, finding)) return std::move(advice->remedy);
   if (finding.cause == Cause::unowned) return remedy_of_unowned(cluster);
   if (finding.cause == Cause::following)
     return "see what a takeover still needs: " + at(contact(cluster), "SWIM.FOLLOW");

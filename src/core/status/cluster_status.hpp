@@ -17,13 +17,15 @@ namespace vswim::core::status {
 struct Node {
   NodeId id;
   std::string address;  // where clients reach it
-  std::string name, hostname, machine, zone;
+  std::string name, hostname, machine, zone, region;
   contract::Health health = contract::Health::ok;
   std::uint16_t bus_port = 0;
   bool no_failover = false, arbiter = false, draining = false;
+  bool is_remote = false;                                // It is outside of its shard's home region.
   bool deaf = false;                                     // no datagrams come to it
   std::optional<Facts> facts;                            // absent: it did not answer
   std::vector<std::string> modules, modules_in_cluster;  // as in Settings
+  bool never_takes_over() const { return no_failover || is_remote; }
   bool failed() const { return health == contract::Health::fail; }
 };
 
@@ -32,6 +34,8 @@ struct Shard {
   SlotSet slots;
   std::vector<Node> nodes;  // the primary first, if there is one
   bool has_primary = false;
+  std::string home;
+  bool is_replaced = false;       // by a takeover, whose founder is alive
   std::optional<Event> failover;  // the last one
   std::optional<Event> dropped;   // the last writes that a server lost when it gave way to this shard
 

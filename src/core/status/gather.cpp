@@ -4,6 +4,7 @@
 #include "core/formation/places.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/status/module_warnings.hpp"
+#include "core/status/region_advice.hpp"
 #include "core/status/shared_warnings.hpp"
 #include "core/status/verdict.hpp"
 
@@ -12,6 +13,7 @@ namespace vswim::core::status {
 namespace {
 
 constexpr std::string_view no_majority = "no: the shard has no majority";
+constexpr std::string_view only_remote_replicas = "no: no replica in the home region may take over";
 
 // What swim_automatic_failover says; the provider's words among them.
 using Outage = std::pair<std::string_view, Cause>;
@@ -20,6 +22,7 @@ constexpr Outage outages[] = {
     {"no: the shard has no replica", Cause::no_replica},
     {"no: no replica is alive", Cause::replicas_failed},
     {"no: cluster-replica-no-failover is set", Cause::no_failover},
+    {only_remote_replicas, Cause::no_failover},
     {"no: no replica has a recent copy", Cause::no_recent_copy},
     {"no: no node of another shard can be a witness", Cause::no_witness},
     {"no: too few voters would be left", Cause::too_few_voters},
@@ -76,6 +79,7 @@ Node node_of(const Components& c, const contract::Member& member, const ToldHeal
   node.address = c.events.address_of(member.id);
   node.machine = endpoint.ip;
   node.zone = endpoint.zone;
+  node.region = c.local.region_of(member.id);
   node.health = health.of(member);
   node.name = info == nullptr ? "" : info->human_name;
   node.no_failover = info != nullptr && info->no_failover;
@@ -114,6 +118,33 @@ void add_shared_facts(const Components& c, Facts& facts) {
   facts.shared_is_unconfirmed = c.shared.reconciler.is_unconfirmed();
   facts.shared_has_failed = !store.progress().failures.empty() || !store.progress().save_error.empty();
   facts.ignores_managed_users = c.local.settings.ignores_managed_users;
+}
+
+void add_region_facts(const Components& c, Facts& facts) {
+  const auto age = c.copy_age.age();
+  if (age) facts.age_ms = static_cast<std::uint64_t>(age->ms()) + 1;
+  if (c.local.settings.region.empty()) return;
+  const auto& slots = c.local.log.slots();
+  const auto active = slots.where([](const SlotEntry& one) { return one.state == SlotState::active; });
+  facts.complete_slots = age ? c.copy_age.complete_slots() : active;
+  facts.leaving_slots = slots.where([](const SlotEntry& one) {
+    return one.state == SlotState::fenced || one.state == SlotState::migrating;
+  });
+  facts.arriving_slots = slots.where([](const SlotEntry& one) {
+    return one.state == SlotState::taking_over || one.state == SlotState::importing;
+  });
+  facts.arriving_slots |= active & ~facts.complete_slots;
+  facts.home = c.local.home_of(c.local.shard());
+  facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
+}
+
+// Only the members of a shard still know its home after its primary has been forgotten.
+void add_home(const LocalNode& local, Shard& shard) {
+  shard.home = local.home_of(shard.id);
+  if (shard.home.empty() && shard.word() != nullptr) shard.home = shard.word()->home;
+  for (auto& node : shard.nodes) node.is_remote = regions_differ(node.region, shard.home);
+  const auto successor = successor_of(local.view, shard.id);
+  shard.is_replaced = successor && local.has_live_member(*successor);
 }
 
 std::vector<NodeId> ids_of(std::string_view text) {
@@ -155,13 +186,15 @@ std::string automatic_failover(const LocalNode& local, const std::string& log) {
   std::vector<Heir> replicas;
   for (const auto& id : local.view.members_of(shard)) {
     if (id == local.view.primary_of(shard)) continue;
-    const auto* info = local.view.info(id);
     const auto offset = local.view.offset(id);
     const bool recent = offset && offset->may_stand && !feeds_nobody;
-    replicas.push_back({!local.view.is_alive(id), false, info != nullptr && info->no_failover, recent});
+    replicas.push_back({!local.view.is_alive(id), false, local.never_takes_over(id), recent});
   }
   const auto cause = why_no_heir(std::move(replicas));
   if (cause == Cause::none) return log;
+  const auto is_remote = [&](const NodeId& node) { return local.is_remote(node); };
+  if (cause == Cause::no_failover && std::ranges::any_of(local.shard_members(), is_remote))
+    return std::string(only_remote_replicas);
   return std::string(std::ranges::find(outages, cause, &Outage::second)->first);
 }
 
@@ -210,6 +243,7 @@ Facts own_facts(const Components& c) {
   facts.gives_way = !c.changes.kinship.went_on();
   facts.moves = own_moves(c);
   add_shared_facts(c, facts);
+  add_region_facts(c, facts);
   facts.lacks_tcp = ids_of(c.local.provider_field("swim_not_reached_by_tcp"));
   facts.lacks_udp = ids_of(c.local.provider_field("swim_not_reached_by_udp"));
   for (std::size_t slot = 0; c.local.primary_here && slot < slot_count; ++slot) {
@@ -267,11 +301,13 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     if (const auto* last = c.local.view.global().value(failover_key(id)))
       shard.failover = decode_event(*last);
     if (const auto* last = c.local.view.global().value(dropped_key(id))) shard.dropped = decode_event(*last);
+    add_home(c.local, shard);
     cluster.shards.push_back(std::move(shard));
   }
   std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : shared_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
+  for (auto& warning : region_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   if (c.policy.rebalances() && has_lost_servers_of_a_shard(cluster, c.local.settings.replicas))
     cluster.warnings.emplace_back(
         "if the servers that are down were removed to scale the cluster down, start them again, and run "

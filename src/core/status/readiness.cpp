@@ -30,7 +30,7 @@ const Node* other_primary(const Shard& shard, const Node& self) {
 std::string why_no_successor(const Node& primary, const Node& self) {
   if (!self.facts->in_sync) return "it is not in sync with its primary " + primary.address;
   const auto& heirs = primary.facts->heirs;
-  const bool is_successor = self.no_failover || std::ranges::find(heirs, self.id) != heirs.end();
+  const bool is_successor = self.never_takes_over() || std::ranges::find(heirs, self.id) != heirs.end();
   return is_successor ? "" : "its primary " + primary.address + " does not count it as a successor yet";
 }
 

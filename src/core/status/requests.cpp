@@ -57,6 +57,7 @@ void Requests::reply(const Queue& queue, const Round& round) {
     return;
   }
   const auto cluster = gather(parts_, round.facts, round.number != 0);
+  if (queue.topic == Topic::status && round.number != 0) regions_.on_status(cluster, round.began);
   for (const auto& one : round.clients) {
     out_.reply(one.ticket, queue.topic == Topic::readiness ? readiness(cluster, one.is_strict)
                            : one.wants_json                ? Reply::bulk(status_json(cluster))
@@ -94,12 +95,11 @@ void Requests::step(Queue& queue) {
   constexpr Duration request_interval =
       milliseconds(100);  // All respond in time even if a third of the datagrams is lost.
   auto& round = queue.round;
-  while (round || !queue.waiting.empty()) {
+  while (round || !queue.waiting.empty() || (queue.topic == Topic::status && regions_.wants_status())) {
     if (!round)
-      round = {std::exchange(queue.waiting, {}), (rng_.next() >> 2) + 1, audience(queue.topic),
-               now_ + timeout};
+      round = {std::exchange(queue.waiting, {}), (rng_.next() >> 2) + 1, audience(queue.topic), now_};
     std::erase_if(round->silent, [&](const NodeId& node) { return !view_.is_alive(node); });
-    if (!round->silent.empty() && !clock_.due(round->deadline)) break;
+    if (!round->silent.empty() && !clock_.due(round->began + timeout)) break;
     reply(queue, *std::exchange(round, std::nullopt));
   }
   if (!round || !clock_.every(request_interval, round->next_request)) return;
@@ -110,6 +110,7 @@ void Requests::step(Queue& queue) {
 void Requests::step() {
   if (!loaded_at_ || parts_.local.engine.report.loading) loaded_at_ = now_;
   for (Queue* queue : {&status_, &readiness_, &events_}) step(*queue);
+  regions_.step();
 }
 
 void Requests::status_command(const Invocation& call) {

@@ -4,6 +4,7 @@
 
 #include "core/assembly/components.hpp"
 #include "core/status/readiness.hpp"
+#include "core/status/region_command.hpp"
 
 namespace vswim::core::status {
 
@@ -13,6 +14,7 @@ class Requests : Component {
 
   void status_command(const Invocation& call);
   void ready_command(const Invocation& call);
+  void region_command(const Invocation& call) { regions_.run(call); }
   void events_command(const Invocation& call);
   void on_message(const NodeId& from, const Question& request);
   void on_message(const NodeId& from, const Answer& response);
@@ -30,7 +32,7 @@ class Requests : Component {
     std::vector<Client> clients;
     std::uint64_t number = 0;
     std::set<NodeId> silent{};
-    Instant deadline{}, next_request{};
+    Instant began{}, next_request{};
     std::map<NodeId, Facts> facts{};
     EventRing events{};
   };
@@ -50,6 +52,7 @@ class Requests : Component {
   Components& parts_;
   Queue status_{Topic::status}, readiness_{Topic::readiness}, events_{Topic::events};
   Readiness judge_;
+  RegionCommand regions_{parts_};
   std::optional<Instant> loaded_at_;  // or when it started
 };
 

@@ -48,6 +48,7 @@ std::string node_json(const Shard& shard, const Node& node) {
       .text("zone", node.zone);
   json.text("role", primary ? "primary" : "replica").text("health", word(healths, node.health));
   json.text("hostname", node.hostname).flag("arbiter", node.arbiter).flag("draining", node.draining);
+  if (!node.region.empty()) json.text("region", node.region).flag("remote", node.is_remote);
   json.flag("no_failover", node.no_failover).flag("answers", node.facts.has_value());
   if (!node.facts) return json.done();
   const auto& facts = *node.facts;
@@ -59,6 +60,7 @@ std::string node_json(const Shard& shard, const Node& node) {
   const bool refuses = facts.refuses_writes || !facts.refusal.empty();
   if (primary) return json.flag("serves", facts.serves).flag("refuses_writes", refuses).done();
   json.flag("in_sync", facts.in_sync).flag("full_sync", facts.syncing);
+  if (facts.age_ms != 0) json.number("age_ms", static_cast<std::int64_t>(facts.age_ms));
   if (const auto lag = lag_of(shard, node)) json.number("lag_bytes", static_cast<std::int64_t>(*lag));
   return json.done();
 }
@@ -91,6 +93,7 @@ std::string shard_json(const Cluster& cluster, const Shard& shard) {
   const auto& facts = said == nullptr ? nothing : *said;
   JsonObject json;
   json.text("id", shard.id.hex()).text("slots", slots_text(shard.slots, slot_count));
+  if (!shard.home.empty()) json.text("home", shard.home);
   json.number("slot_count", static_cast<std::int64_t>(shard.slots.count()));
   json.raw("primary", shard.primary() == nullptr ? "null" : quoted(shard.primary()->address));
   json.raw("majority", said == nullptr ? "null" : said->majority ? "true" : "false");

@@ -68,6 +68,7 @@ void add_nodes(std::string& text, const Shard& shard, std::size_t width) {
     text += node.arbiter ? "  arbiter  " : &node == shard.primary() ? "  primary  " : "  replica  ";
     text += state_of(shard, node);
     std::string more = node.name;
+    if (!node.region.empty()) more += (more.empty() ? "region " : ", region ") + node.region;
     if (!node.zone.empty()) more += (more.empty() ? "" : ", ") + node.zone;
     if (node.draining) more += more.empty() ? "draining" : ", draining";
     text += more.empty() ? "\n" : "  (" + more + ")\n";

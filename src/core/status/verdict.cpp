@@ -111,7 +111,7 @@ std::vector<const Node*> needed_for_writes(const Shard& shard, bool to_confirm) 
   std::uint64_t needed = 0;  // by the primary, or by a successor
   for (const auto& node : shard.nodes) {
     if (!node.facts || (&node != primary && (node.failed() || !node.facts->in_sync))) continue;
-    const bool may_be_primary = &node == primary || !node.no_failover;
+    const bool may_be_primary = &node == primary || !node.never_takes_over();
     if (may_be_primary || !to_confirm) nodes.push_back(&node);
     if (may_be_primary)
       needed = std::max(needed, to_confirm ? node.facts->confirming_replicas : node.facts->replicas_needed);
@@ -126,7 +126,7 @@ std::vector<const Node*> silent_successors(const Shard& shard) {
   std::vector<const Node*> silent;
   for (const auto& node : shard.nodes) {
     if (&node == primary) continue;
-    if (node.facts && node.facts->in_sync && !node.no_failover) return {};
+    if (node.facts && node.facts->in_sync && !node.never_takes_over()) return {};
     if (!node.facts && !node.failed()) silent.push_back(&node);
   }
   return silent;
@@ -152,7 +152,7 @@ void add_risks(const Cluster& cluster, const Shard& shard, std::vector<Finding>&
   for (auto& [cause, nodes] : by_cause)
     findings.push_back({Level::risk, cause, {&shard}, std::move(nodes), {}});
   for (const auto& node : shard.nodes) {
-    if (&node != primary && !node.no_failover && node.facts && !node.facts->refusal.empty())
+    if (&node != primary && !node.never_takes_over() && node.facts && !node.facts->refusal.empty())
       findings.push_back({Level::risk, Cause::replica_refuses, {&shard}, {&node}, {}});
   }
 }
@@ -327,7 +327,7 @@ Cause outage_without(const Shard& shard, const std::function<bool(const NodeId&)
     const bool misses_writes = serves && node.facts && !node.facts->in_sync;
     const bool recent = contains(word->heirs, node.id) && !misses_writes;
     const bool is_down = node.failed() || (!node.facts && node.health != contract::Health::ok);
-    replicas.push_back({is_down, lost(node.id), node.no_failover, recent});
+    replicas.push_back({is_down, lost(node.id), node.never_takes_over(), recent});
   }
   if (const auto cause = why_no_heir(std::move(replicas)); cause != Cause::none) return cause;
   if (votes.majority() && votes.leader_left)

@@ -11,7 +11,6 @@ namespace vswim::core {
 namespace {
 constexpr std::string_view fenced_suffix = ":FENCED";
 constexpr std::string_view slots_prefix = "slots:";
-constexpr std::string_view primaryship_key = "primaryship";
 
 bool names_slots(const std::string& key) { return key.rfind(slots_prefix, 0) == 0; }
 
@@ -60,6 +59,7 @@ bool LogView::apply(const contract::ShardLogUpdated& update) {
     in_sync_.reset();
     went_on_empty_.reset();
     served_ = {};
+    home_.clear();
     moving_keys_.reset();
     cutover_.reset();
     source_.reset();
@@ -98,6 +98,7 @@ bool LogView::apply_register(const contract::Register& reg) {
     if (reg.value) went_on_empty_ = parse_version(*reg.value).value_or(DataVersion{});
     return true;
   }
+  if (reg.key == home_key) home_ = reg.value.value_or("");
   if (reg.key == served_key) {
     served_ = parse_version(reg.value.value_or("")).value_or(DataVersion{});
     return true;

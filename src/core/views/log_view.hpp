@@ -41,6 +41,8 @@ struct Logged {  // a register that is understood
 };
 
 constexpr std::string_view empty_key = "empty";
+constexpr std::string_view primaryship_key = "primaryship";
+constexpr std::string_view home_key = "home";
 constexpr std::string_view served_key = "served";
 constexpr std::string_view enabled_key = "cluster-enabled";
 
@@ -87,6 +89,7 @@ class LogView {
   const std::optional<DataVersion>& went_on_empty() const { return went_on_empty_; }
   // A version that a primary reached while a replica was down (failover/missed_writes.hpp); it may be unknown.
   const DataVersion& served() const { return served_; }
+  const std::string& home() const { return home_; }  // the region of the last primary that has recorded one
   // Which keys MIGRATE moved last, or was about to (slots/leaving_keys.hpp).
   const std::optional<Logged<MovingKeys>>& moving_keys() const { return moving_keys_; }
   // Slots that come, or came, from a primary of another cluster.
@@ -111,6 +114,7 @@ class LogView {
   std::map<std::string, contract::Revision> registers_;
   std::optional<DataVersion> went_on_empty_;
   DataVersion served_;
+  std::string home_;
   std::map<JobId, Logged<ExportRegister>> exports_;
   std::map<JobId, Logged<ImportRegister>> imports_;
   std::optional<Logged<FormationWord>> formation_;

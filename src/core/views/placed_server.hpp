@@ -12,6 +12,7 @@ struct PlacedServer {
   std::string host{}, zone{};  // empty: not known
   bool has_data = true;        // of its shard; false: readers would find nothing yet
   bool may_take_over = true;
+  std::string region{};
 };
 
 }  // namespace vswim::core

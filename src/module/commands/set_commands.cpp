@@ -24,8 +24,9 @@ bool refuse_in_set(Filter& filter, const Call& call) {
 bool before_multi_in_set(Filter& filter, const Call& call) {
   const auto decision = filter.router.decide_in_set(true, filter.fence.about_now(filter.table));
   if (decision == core::Decision::clusterdown) filter.step_down.part_with(call.client.id);
+  const bool is_bounded = filter.situation.native_replica && filter.table.read_bound.is_set;
   const bool confirms = filter.confirms(call.client) || call.client.confirms == ClientState::Confirms::yes;
-  begin_transaction(filter, call, confirms || decision != core::Decision::serve);
+  begin_transaction(filter, call, confirms || is_bounded || decision != core::Decision::serve);
   return true;
 }
 
@@ -40,6 +41,8 @@ bool before_exec_in_set(Filter& filter, const Call& call) {
   filter.watches.forget(client);
   filter.access.users_changed();  // ACL and AUTH may be among what was queued
   filter.inner.transaction_begins(ClientState::no_slot, true);
+  if (filter.situation.native_replica && !filter.table.read_bound.allows_keyless(now))
+    abort_exec(filter, call, now);
   if (!needs_data || filter.situation.native_replica) return true;
   if (runs) {
     filter.inner.let_through(now);

@@ -1,6 +1,7 @@
 #include "module/config/arguments.hpp"
 
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 
 #include "base/text.hpp"
@@ -194,6 +195,16 @@ bool is_sentinel_name(std::string_view text, std::string& error) {
   constexpr std::size_t name_bytes_max = 256;
   if (!text.empty() && plain_name(text, name_bytes_max)) return true;
   error = "a name must have 1 to 256 printable characters, and no space, comma, quote or bracket";
+  return false;
+}
+
+bool is_region_name(std::string_view text, std::string& error) {
+  constexpr std::size_t longest = 32;
+  const auto is_allowed = [](unsigned char c) {
+    return c < 128 && (std::isalnum(c) != 0 || c == '-' || c == '_' || c == '.');
+  };
+  if (text.size() <= longest && std::ranges::all_of(text, is_allowed)) return true;
+  error = "the name of a region has up to 32 ASCII letters, digits, hyphens, underscores and dots";
   return false;
 }
 

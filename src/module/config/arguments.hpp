@@ -18,12 +18,12 @@ struct OwnSettings {
   OwnSettings();  // the defaults of the table below
 
   std::string seeds, follow, bind, secret_file, cluster_name, migratable_modules;
-  std::string sidecar, local_settings;
+  std::string sidecar, local_settings, region;
   bool ignore_managed_users = false;
   Secrets secrets;  // of swim.secret, or of the secret file
   std::int64_t lease_ttl_ms = 0, tolerated_losses = 0, core_stall_limit_ms = 0;
   std::int64_t migration_bytes_per_second = 0, shards = 0, replicas = 0;
-  std::int64_t min_sync_replicas = 0;
+  std::int64_t min_sync_replicas = 0, replica_max_age_ms = 0;
   bool sync_shortage_refuses = false;
   bool serve_without_majority = false;
   bool server_transactions = false;
@@ -39,6 +39,7 @@ struct OwnSettings {
 
 bool are_seeds(std::string_view text, std::string& error);
 bool is_sentinel_name(std::string_view text, std::string& error);
+bool is_region_name(std::string_view text, std::string& error);
 bool are_followed(std::string_view text, std::string& error);
 bool is_sidecar_socket(std::string_view text, std::string& error);
 
@@ -102,6 +103,9 @@ inline constexpr Setting own_settings[] = {
     {"sync-shortage-refuses", YesNoSetting{&OwnSettings::sync_shortage_refuses, true},
      Changed::by_config_set},
     {"serve-without-majority", YesNoSetting{&OwnSettings::serve_without_majority, false},
+     Changed::by_config_set},
+    {"region", TextSetting{&OwnSettings::region, is_region_name}, Changed::by_config_set},
+    {"replica-max-age-ms", NumberSetting{&OwnSettings::replica_max_age_ms, 0, 0, 86'400'000},
      Changed::by_config_set},
     {"server-transactions", YesNoSetting{&OwnSettings::server_transactions, true}, Changed::by_config_set},
     {"core-stall-limit-ms", NumberSetting{&OwnSettings::core_stall_limit_ms, 10'000, 100, 3'600'000},

@@ -129,6 +129,9 @@ core::Settings Settings::for_core() const {
   settings.shards = own.shards;
   settings.replicas = own.replicas;
   settings.drain = own.drain;
+  settings.region = lower_case(own.region);
+  settings.knows_regions = true;
+  settings.replica_max_age = milliseconds(own.replica_max_age_ms);
   settings.rebalance = own.rebalance;
   std::string error;  // checked when the setting was made
   parse_followed(own.follow, settings.follow, error);

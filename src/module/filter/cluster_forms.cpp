@@ -18,10 +18,14 @@ bool is_status_question(std::string_view name) {
          equal_ignoring_case(name, "ready");
 }
 
+bool is_recovery_command(std::string_view name) {
+  return equal_ignoring_case(name, "follow") || equal_ignoring_case(name, "region");
+}
+
 bool tells_of_cluster(const Arguments& arguments) {
-  constexpr std::string_view of_operators[] = {
-      "addslotsrange", "disable", "enable", "events", "failover",  "follow", "forget",
-      "handover",      "keyring", "meet",   "ready",  "replicate", "reset",  "status"};
+  constexpr std::string_view of_operators[] = {"addslotsrange", "disable", "enable",    "events",  "failover",
+                                               "follow",        "forget",  "handover",  "keyring", "meet",
+                                               "ready",         "region",  "replicate", "reset",   "status"};
   return std::ranges::none_of(of_operators, [&](std::string_view name) { return arguments.has(1, name); });
 }
 

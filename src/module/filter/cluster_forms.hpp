@@ -12,6 +12,8 @@ namespace vswim::module {
 bool is_cluster_command(std::string_view subcommand);
 // No server has STATUS, READY and EVENTS. Whoever may run CLUSTER INFO may run them, also as SWIM.STATUS and so on.
 bool is_status_question(std::string_view subcommand);
+// SWIM.FOLLOW and SWIM.REGION, which are needed most when the link to the primary is down.
+bool is_recovery_command(std::string_view name);
 // Clients ask that to find out whether there is a cluster; operators say the rest to one data set, too.
 bool tells_of_cluster(const Arguments& arguments);
 // What is wrong with a CLUSTER command before anybody looks at the cluster, or empty.

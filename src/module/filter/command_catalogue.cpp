@@ -87,6 +87,7 @@ void read_command(const Reader& read, CallReply* reply, CommandTable& table) {
   if (of_module && (OrderNames::is_internal(command.name) || command.name == scan_name)) return;  // ours
   command.typed = typed_name(read.api.names, command.name);
   command.write = read.has(flags, "write");
+  command.readonly = read.has(flags, "readonly");
   command.silent = command.write && of_module;  // whether it tells is up to the module
   command.of_module = of_module;
   command.may_write = read.has(flags, "may_replicate");

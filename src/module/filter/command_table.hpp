@@ -81,7 +81,7 @@ struct Command {
   std::string typed;               // what users type for it: `name` unless rename-command says otherwise
   std::uint64_t typed_number = 0;  // by which the table finds that
   int arity = 0;
-  bool write = false;
+  bool write = false, readonly = false;
   bool may_write = false;  // COMMAND does not flag it as write, yet it may (scripts, publish, PFCOUNT)
   bool script = false;     // runs commands of its own
   bool container = false;  // look up "name|subcommand" instead
@@ -106,6 +106,10 @@ struct Command {
   bool takes(int count) const { return arity < 0 ? count >= -arity : arity == 0 || count == arity; }
   bool may_flush() const { return special == Special::flush || script; }
   bool has_keys() const { return first > 0 || !specs.empty() || ask_server; }
+  bool reads_data() const {
+    return !write && !pubsub &&
+           (has_keys() || script || special == Special::keyspace || (of_module && readonly));
+  }
   bool needs_data() const { return write || may_write || (has_keys() && !pubsub); }
 };
 

@@ -114,7 +114,7 @@ void Filter::on_own_name(const Arguments& arguments, ClientState* client) {
   const std::string name(OrderNames::behind_prefix(arguments[0]));
   if (client) drop_order_word(*client);
   if (equal_ignoring_case(name, "all")) return;
-  const bool subcommand = is_status_question(name) || equal_ignoring_case(name, "follow");
+  const bool subcommand = is_status_question(name) || is_recovery_command(name);
   if (!client || !(subcommand || (!table.policy.routes_by_slot && equal_ignoring_case(name, "cluster"))))
     return replacement.disown(arguments, client);
   if (subcommand) api.CommandFilterArgInsert(arguments.filter, 1, api.make(name));
@@ -142,48 +142,6 @@ void Filter::note_effects(const Command& command, const Arguments& arguments) {
   if (command.plain) return;
   if (command.name.starts_with("function")) router.functions_changed();
   if (command.name.starts_with("acl") || command.special == Special::password) access.users_changed();
-}
-
-void Filter::on_nobodys_command(std::uint64_t id, const Command* command, const Arguments& arguments) {
-  if (!command) return;
-  if (command->special == Special::functions) router.functions_changed();
-  if (command->special == Special::acl) access.users_changed();
-  if (id == aof_client_id) return;
-  if (situation.loading) return on_trusted_call(arguments);
-  if (situation.native_replica && !inner.user_script_runs()) {
-    if (is_stream(id)) {
-      if (command->container) translate_slot_flush(id, arguments);
-      if (situation.beside_others) end_command_before_timers();
-      return inner.outermost(id, false, false);
-    }
-    if (is_stream(inner.client())) return on_trusted_call(arguments);
-  }
-  if (command->of_module && refuses_unconfirmable(*command, arguments)) return;
-  if (command->of_module) note_write_of_module(*command, arguments, clients_.find(inner.running_client()));
-  untouched.before(*command, arguments);
-  inner.on_command(*command, arguments);
-}
-
-// A native primary replicates CLUSTER FLUSHSLOT as it is, and a server without cluster mode would refuse it. In a transaction the
-// keys are not known yet, so the command is left to fail, which keeps this server from taking over.
-void Filter::translate_slot_flush(std::uint64_t id, const Arguments& arguments) {
-  if (arguments.count < 3 || !arguments.has(0, "cluster") || !arguments.has(1, "flushslot")) return;
-  const auto slot = parse_number(arguments[2], core::slot_count - 1);
-  ClientInfo info;
-  if (!slot || api.GetClientInfoById(&info, id) != api_ok || (info.flags & client_flag_multi) != 0) return;
-  const auto keys = hooks.keys_of_slot(static_cast<core::Slot>(*slot));
-  arguments.replace_with(api.names.of(keys.empty() ? "ping" : "unlink"));
-  int position = 0;
-  for (const auto& key : keys) api.CommandFilterArgInsert(arguments.filter, ++position, api.make(key));
-}
-
-// The connection to the primary, whose commands a replica obeys, and what they call. A call's own client is in no list.
-bool Filter::is_stream(std::uint64_t id) {
-  ClientInfo info;
-  if (id == stream_) return id != 0;
-  if (clients_.find(id) || api.GetClientInfoById(&info, id) != api_ok) return false;
-  stream_ = id;
-  return true;
 }
 
 // The filters of other modules come before this one, and must not rewrite a command twice. So they see it under another name.
@@ -274,12 +232,19 @@ bool Filter::passes_at_once(const Call& call) {
   return true;
 }
 
+bool Filter::refuses_old_copy(const Call& call) {
+  if (!table.read_bound.is_set || !router.is_copy_too_old(call.command, time_for(call.command))) return false;
+  replacement.refuse(call, Router::too_old_text);
+  return true;
+}
+
 bool Filter::is_treated(const Call& call) {
   const Command& command = call.command;
   if (command.special == Special::none) return false;
   if (command.special == Special::keyspace && table.holds_all_commands(runtime::instant_now()) &&
       !call.client.in_transaction)
     return stop(call, {Decision::hold, ""}), true;
+  if (command.special == Special::keyspace && refuses_old_copy(call)) return true;
   const SpecialCommand& special = specials_.find(command.special, !table.policy.routes_by_slot);
   if (special.refused && !command.has_keys()) {
     const std::string text = router.refusal_of(command, call.arguments);
@@ -346,6 +311,7 @@ void Filter::on_watch(const Call& call, bool is_held) {
 void Filter::on_keyless(const Call& call) {
   const Command& command = call.command;
   ClientState& client = call.client;
+  if (refuses_old_copy(call)) return;
   inner.let_through(Instant{});
   if (command.may_flush()) {
     const auto text = router.refusal_of(command, call.arguments);

@@ -49,6 +49,7 @@ class Filter {
         may_change;  // Confirmed reads of this slot have to wait for the replicas.
     // It returns a sentence if a replica lacks that module, or without a name, any module of this server.
     std::function<std::string(const std::optional<std::string>& module)> missing_at_replica;
+    std::function<void()> writes_without_lease;  // This replica is about to apply a write of its primary.
   };
   struct Counters {
     std::uint64_t aborted = 0, held = 0;
@@ -192,6 +193,7 @@ class Filter {
   bool is_stream(std::uint64_t id);
   void end_command_before_timers();
   bool passes_at_once(const Call& call);
+  bool refuses_old_copy(const Call& call);
   bool is_treated(const Call& call);  // true: nothing is left to do
   void on_keys(const Call& call);
   void on_watch(const Call& call, bool is_held);

@@ -29,7 +29,7 @@ void Filter::in_set(const Call& call) {
       stop_in_set(whole, router.refusal_in_set(false));
   } else if (part->needs_data()) {
     on_data_in_set(whole);
-  } else {
+  } else if (!refuses_old_copy(whole)) {
     inner.let_through(Instant{});
   }
 }

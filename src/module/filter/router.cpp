@@ -213,8 +213,15 @@ Verdict Router::refusal_in_set(bool write) {
   return {Decision::clusterdown, std::string(write ? "READONLY " : "MASTERDOWN ") + why};
 }
 
+// This is for commands that cannot be redirected. The server itself refuses writes at a replica.
+bool Router::is_copy_too_old(const Command& command, Instant now) const {
+  if (!situation_.native_replica || table_.read_bound.allows_keyless(now) || table_.arriving) return false;
+  return command.reads_data() && !table_.holds_all_commands(now);
+}
+
 Verdict Router::judge_in_set(const Call& call, Instant now) {
   const Command& command = call.command;
+  if (is_copy_too_old(command, now)) return {Decision::clusterdown, too_old_text};
   if (!command.needs_data()) return {};
   const bool write = command.write || command.may_write;
   const Decision decision = decide_in_set(write, now);
@@ -271,6 +278,7 @@ Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
 
 // Without keys only writes need the lease: FLUSHALL, FUNCTION LOAD, scripts that name no key, PUBLISH.
 Verdict Router::judge_keyless(const Call& call, Instant now) {
+  if (is_copy_too_old(call.command, now)) return {Decision::clusterdown, too_old_text};
   if (!call.command.write && !call.command.may_write) return {};
   const Decision decision = core::decide_keyless_write(table_, now, call.command.may_flush());
   if (decision == Decision::hold && call.client.in_transaction) return {};
@@ -392,9 +400,9 @@ unsigned Router::checks_of(const Command& command, const Arguments& arguments) {
   if (command.script) return traits_of(command, arguments).checks(command.checks);
   const Command* part = subcommand(command, arguments);
   if (part != nullptr) return part->checks;
-  // SWIM.FOLLOW is needed most when the link is down, and the server does not know it.
-  const bool is_follow = command.special == Special::cluster && arguments.has(1, "follow");
-  return is_follow ? command.checks | Checks::stale : command.checks;
+  const bool is_for_recovery =
+      command.special == Special::cluster && arguments.count > 1 && is_recovery_command(arguments[1]);
+  return is_for_recovery ? command.checks | Checks::stale : command.checks;
 }
 
 ScriptTraits Router::traits_of(const Command& command, const Arguments& arguments) {

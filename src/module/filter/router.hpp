@@ -48,6 +48,9 @@ class Router {
  public:
   // Of Decision::hold, where a command cannot wait.
   static constexpr const char* held_text = "TRYAGAIN The slot or its primary is being handed over";
+  static constexpr const char* too_old_text =
+      "MASTERDOWN The data of this replica may be older than swim.replica-max-age-ms allows";
+  bool is_copy_too_old(const Command& command, Instant now) const;
   static constexpr const char* crossslot_text = "CROSSSLOT Keys in request don't hash to the same slot";
   struct Counters {
     std::uint64_t moved = 0, clusterdown = 0, crossslot = 0, refused = 0;

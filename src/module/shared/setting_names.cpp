@@ -54,6 +54,7 @@ bool is_own_to_each_server(std::string_view name) {
                                            "swim.secret*",
                                            "swim.sidecar",
                                            "swim.drain",
+                                           "swim.region",
                                            "swim.arbiter",
                                            "swim.sentinel-port",
                                            "swim.local-settings",

@@ -156,6 +156,9 @@ TEST_CASE("Core messages survive the way there and back") {
                                              MoveConsent{shard, 5},
                                              LinkQuestion{shard},
                                              FailoverWish{shard},
+                                             PositionRequest{shard, 7, 9, "history"},
+                                             PositionResponse{{shard, 7, 9, "history"}, 11, 13},
+                                             PromotionRequest{shard, SlotSet(5)},
                                              LinkAnswer{shard, 9, "abc", "::1:6379"},
                                              LinkAnswer{shard, 0, "", ""}};
   for (const auto& message : messages) {

@@ -1,0 +1,178 @@
+#include "core/status/region_advice.hpp"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+#include "base/joined.hpp"
+#include "core/registers/metadata.hpp"
+#include "core/status/advice.hpp"
+#include "core/status/module_warnings.hpp"
+
+namespace vswim::core::status {
+
+namespace {
+
+bool answers_from(const Cluster& cluster, const std::string& region) {
+  return std::ranges::any_of(cluster.shards, [&](const Shard& shard) {
+    return std::ranges::any_of(shard.nodes,
+                               [&](const Node& node) { return node.region == region && node.facts; });
+  });
+}
+
+const Node* best_remote_copy(const Shard& shard) {
+  const Node* best = nullptr;
+  for (const auto& node : shard.nodes) {
+    if (!node.is_remote || &node != best_copy(shard, node.region)) continue;
+    if (best == nullptr || supersedes(node.facts->version, best->facts->version)) best = &node;
+  }
+  return best;
+}
+
+std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& shard) {
+  const Node* copy = best_remote_copy(shard);
+  if (copy == nullptr || shard.slots.none() || answers_from(cluster, shard.home)) return std::nullopt;
+  return Advice{
+      shard_name(cluster, shard) + " is not served here: no server of its home region " + shard.home +
+          " answers",
+      "wait for that region, which keeps serving if it is only cut off; only if you know that it is lost: " +
+          at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
+}
+
+std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& shard) {
+  const Node* copy = best_remote_copy(shard);
+  const auto has_as_much = [&](const Node& node) {
+    const Age age =
+        node.facts && !node.is_remote ? compare(node.facts->version, copy->facts->version) : Age::unknown;
+    return age == Age::equal || age == Age::newer;
+  };
+  if (copy == nullptr) return std::nullopt;
+  const Node* restarted = shard.has_primary && shard.primary()->facts ? shard.primary() : nullptr;
+  if (restarted != nullptr ? has_as_much(*restarted) : std::ranges::any_of(shard.nodes, has_as_much))
+    return std::nullopt;
+  return Advice{shard_name(cluster, shard) + " is down: its newest available copy is in region " +
+                    copy->region + ", and a failover never leaves the home region " + shard.home +
+                    " by itself",
+                "start its servers in " + shard.home +
+                    " and let them load their data; if it stays down, move its home: " +
+                    at(*copy, "CLUSTER FAILOVER FORCE")};
+}
+
+}  // namespace
+
+std::set<std::string> data_regions(const Cluster& cluster) {
+  std::set<std::string> regions;
+  for (const auto& shard : cluster.shards) {
+    for (const auto& node : shard.nodes) {
+      if (!node.arbiter && !(node.draining && shard.slots.none()) && !node.region.empty())
+        regions.insert(node.region);
+    }
+  }
+  return regions;
+}
+
+const Node* best_copy(const Shard& shard, const std::string& region) {
+  const auto rank = [](const Node& node) {
+    return std::tuple(node.facts->offset, !node.no_failover, node.facts->age_ms != 0, node.id);
+  };
+  const Node* best = nullptr;
+  for (const auto& node : shard.nodes) {
+    if (node.region != region || !node.facts || !node.facts->has_copy) continue;
+    const Age age = best == nullptr ? Age::newer : compare(node.facts->version, best->facts->version);
+    if (age == Age::newer || (age != Age::older && rank(node) > rank(*best))) best = &node;
+  }
+  return best;
+}
+
+bool is_serving(const Shard& shard) {
+  const Node* primary = shard.primary();
+  return primary != nullptr && primary->facts && primary->facts->serves;
+}
+
+bool votes_at_home(const Cluster& cluster, const Shard& shard) {
+  return is_serving(shard) && std::ranges::none_of(shard.primary()->facts->voters, [&](const Voter& voter) {
+           const Node* node = voter.role == VoterRole::learner ? nullptr : cluster.find(voter.node);
+           return node != nullptr && regions_differ(node->region, shard.home);
+         });
+}
+
+std::optional<Advice> region_advice(const Cluster& cluster, const Finding& finding) {
+  if (!cluster.asked) return std::nullopt;
+  if (finding.cause == Cause::cut_off) {
+    for (const auto& shard : cluster.shards) {
+      if (shard.slots.all()) continue;  // It has a finding of its own.
+      if (auto advice = advice_on_lost_home(cluster, shard)) return advice;
+    }
+  }
+  const auto is_elsewhere = [&](const Shard& other) {
+    return std::ranges::any_of(other.nodes, [&](const Node& node) {
+      return regions_differ(node.region, finding.shards.front()->home);
+    });
+  };
+  if (finding.shards.empty() || finding.shards.front()->home.empty() ||
+      std::ranges::none_of(cluster.shards, is_elsewhere))
+    return std::nullopt;
+  const Shard& shard = *finding.shards.front();
+  if (finding.cause == Cause::writes_refused && shard.primary()->facts->refusal.empty())
+    return Advice{
+        shard_name(cluster, shard) +
+            " refuses writes: fewer replicas than swim.min-sync-replicas are in sync in its home region " +
+            shard.home,
+        "start or add replicas there, or continue without them: " +
+            at(*shard.primary(), "CONFIG SET swim.sync-shortage-refuses no")};
+  if (finding.level == Level::down) {
+    if (auto advice = advice_on_lost_home(cluster, shard)) return advice;
+    constexpr Cause with_quorum[] = {Cause::no_failover, Cause::no_recent_copy, Cause::not_serving,
+                                     Cause::failing_over};
+    const bool has_quorum = std::ranges::count(with_quorum, finding.cause) > 0 && shard.word() != nullptr &&
+                            shard.word()->majority;
+    return has_quorum ? advice_on_older_home(cluster, shard) : std::nullopt;
+  }
+  if (finding.cause != Cause::no_failover && finding.cause != Cause::no_witness) return std::nullopt;
+  const char* missing =
+      finding.cause == Cause::no_failover ? "a replica that may take over" : "a third voter";
+  return Advice{shard_name(cluster, shard) + " would not survive the loss of its primary: its home region " +
+                    shard.home + " lacks " + missing,
+                "start the servers of that region that are down, or add one there"};
+}
+
+std::vector<std::string> region_warnings(const Cluster& cluster) {
+  const auto regions = data_regions(cluster);
+  if (regions.empty() || !cluster.asked) return {};
+  std::vector<std::string> warnings, without_region;
+  std::set<std::string> homes;
+  std::map<std::string, std::vector<std::string>> not_copied;
+  for (const auto& shard : cluster.shards) {
+    for (const auto& node : shard.nodes) {
+      if (node.region.empty() && !node.failed()) without_region.push_back(node.address);
+    }
+    if (shard.slots.none() || shard.home.empty()) continue;
+    homes.insert(shard.home);
+    const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
+    if (std::ranges::none_of(shard.nodes, stays_at_home) &&
+        std::ranges::any_of(shard.nodes, [](const Node& node) { return !node.draining; }))
+      warnings.push_back("draining does not move the home of " + shard_name(cluster, shard) +
+                         "; add servers in " + shard.home +
+                         ", or run SWIM.REGION SWITCHOVER in another region");
+    for (const auto& region : regions) {
+      const auto is_in_sync = [&](const Node& node) {
+        return node.region == region && node.facts && node.facts->in_sync;
+      };
+      if (region != shard.home && std::ranges::none_of(shard.nodes, is_in_sync))
+        not_copied[region].push_back(shard_name(cluster, shard));
+    }
+  }
+  if (!without_region.empty())
+    warnings.push_back("swim.region is not set on " + some_of(without_region) +
+                       ", so votes and failovers may go there from any region");
+  if (homes.size() > 1 && cluster.full_coverage)
+    warnings.emplace_back(
+        "a partition between the regions would stop all of them; set cluster-require-full-coverage no on "
+        "every server");
+  for (const auto& [region, shards] : not_copied)
+    warnings.push_back("no replica in region " + region + " is in sync for " +
+                       joined_briefly(shards, 3, ", "));
+  return warnings;
+}
+
+}  // namespace vswim::core::status

@@ -1,0 +1,23 @@
+// What SWIM.STATUS says about regions.
+#pragma once
+
+#include <set>
+
+#include "core/status/verdict.hpp"
+
+namespace vswim::core::status {
+
+struct Advice {
+  std::string problem, remedy;
+};
+// There is none unless regions are the reason for this finding.
+std::optional<Advice> region_advice(const Cluster& cluster, const Finding& finding);
+std::vector<std::string> region_warnings(const Cluster& cluster);
+
+std::set<std::string> data_regions(const Cluster& cluster);  // those with a server that is no arbiter
+// The server of that region with the most recent usable copy of the shard, or null.
+const Node* best_copy(const Shard& shard, const std::string& region);
+bool is_serving(const Shard& shard);
+bool votes_at_home(const Cluster& cluster, const Shard& shard);
+
+}  // namespace vswim::core::status

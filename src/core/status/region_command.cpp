@@ -1,0 +1,186 @@
+#include "core/status/region_command.hpp"
+
+#include "base/joined.hpp"
+#include "base/text.hpp"
+#include "core/status/region_advice.hpp"
+#include "core/status/region_report.hpp"
+
+namespace vswim::core::status {
+
+namespace {
+
+constexpr std::size_t most_shards_named = 10;
+
+// Reads "SWITCHOVER [FROM name]" or "PROMOTE FROM name [FORCE]".
+std::optional<RegionMove> parse_region_move(std::span<const std::string> words) {
+  const auto take = [&](std::string_view word) {
+    const bool is_next = !words.empty() && equal_ignoring_case(words.front(), word);
+    words = words.subspan(is_next ? 1 : 0);
+    return is_next;
+  };
+  RegionMove move;
+  move.may_take_over = take("promote");
+  if (!move.may_take_over && !take("switchover")) return std::nullopt;
+  if (take("from")) {
+    if (words.empty() || words.front().empty() || !plain_name(words.front(), 255)) return std::nullopt;
+    move.from = lower_case(words.front());
+    words = words.subspan(1);
+  }
+  move.is_forced = move.may_take_over && take("force");
+  return words.empty() && (!move.may_take_over || !move.from.empty()) ? std::optional(move) : std::nullopt;
+}
+
+std::string possible_loss(const RegionPlan& plan, const RegionMove& move, std::int64_t requested_at_ms) {
+  std::string text =
+      "The promotion has begun, and takes a few seconds. SWIM.REGION shows when it is complete.\n";
+  if (plan.age_ms) {
+    const auto since_ms =
+        requested_at_ms - (VSWIM_RULE(region_loss_time) ? static_cast<std::int64_t>(*plan.age_ms) + 1 : 0);
+    text += "Writes after " + time_text(since_ms) + " (Unix time " + std::to_string(since_ms) +
+            " ms) may be lost, including confirmed ones.\n";
+  } else {
+    text += "It is not known since when writes may be lost, because the age of a copy is not known.\n";
+  }
+  if (plan.moving_slots.any())
+    text += "Slots " + slots_text(plan.moving_slots, slot_count) +
+            " may have been moving between shards, so older writes may be missing there too.\n";
+  return text + "If region " + move.from +
+         " is only cut off, it keeps accepting writes until the link returns, and then discards them. "
+         "Until then, reads in either region may be older than swim.replica-max-age-ms allows.\n";
+}
+
+// The others have told their age when they were asked, and this server only after it had waited for the silent ones.
+Cluster with_own_age_reduced(Cluster cluster, const NodeId& self, Duration waited) {
+  for (auto& shard : cluster.shards) {
+    const auto own = std::ranges::find(shard.nodes, self, &Node::id);
+    if (own != shard.nodes.end() && own->facts && own->facts->age_ms != 0)
+      own->facts->age_ms -= std::min(own->facts->age_ms - 1, static_cast<std::uint64_t>(waited.ms()));
+  }
+  return cluster;
+}
+
+const Shard* shard_of(const Cluster& cluster, const NodeId& node) {
+  const auto found = std::ranges::find_if(cluster.shards, [&](const Shard& shard) {
+    return std::ranges::count(shard.nodes, node, &Node::id) > 0;
+  });
+  return found == cluster.shards.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+void RegionCommand::run(const Invocation& call) {
+  const auto words = std::span(call.arguments).subspan(1);
+  const bool wants_json = words.size() == 1 && equal_ignoring_case(words.front(), "json");
+  const Client client{call.ticket, now_, call.caller.resp < 3, wants_json};
+  auto move = parse_region_move(words);
+  const auto refuse = [&](const std::string& text) { out_.refuse(call.ticket, text); };
+  if (!move && !words.empty() && !wants_json)
+    return refuse(
+        "ERR syntax error, use SWIM.REGION [JSON | SWITCHOVER [FROM region] | PROMOTE FROM region [FORCE]]");
+  if (settings_.region.empty())
+    return refuse("ERR this server has no region; set swim.region on every server");
+  if (!call.caller.can_block)
+    return refuse("ERR SWIM.REGION has to wait for other servers, which a transaction or script cannot");
+  if (call.caller.loading)
+    return refuse("LOADING this server is loading its data; ask another one in its region");
+  if (!move) return readers_.push_back(client);
+  if (move->from == settings_.region)
+    return refuse("ERR this server is in region " + move->from +
+                  "; send the command to a server in the region that is to take over");
+  // A promotion must not wait for a switchover whose source has just been lost.
+  if (attempt_ && out_.has_client(attempt_->client.ticket) &&
+      (attempt_->move.may_take_over || !move->may_take_over))
+    return refuse("TRYAGAIN another move of homes is in progress at this server");
+  if (attempt_) finish(Reply::error("ERR a promotion has replaced this switchover"));
+  move->to = settings_.region;
+  move->coordinator = local_.self();
+  attempt_ = Attempt{client, std::move(*move)};
+}
+
+bool RegionCommand::wants_status() const {
+  return !readers_.empty() || (attempt_ && clock_.due(attempt_->next_status));
+}
+
+void RegionCommand::on_status(const Cluster& cluster, Instant requested_at) {
+  constexpr Duration status_interval = milliseconds(100);
+  std::erase_if(readers_, [&](const Client& one) {
+    if (one.since > requested_at) return false;
+    out_.reply(one.ticket, one.wants_json
+                               ? Reply::bulk(regions_json(cluster, settings_.region))
+                               : text_reply(regions_text(cluster, settings_.region), one.is_plain));
+    return true;
+  });
+  if (!attempt_ || attempt_->client.since > requested_at) return;
+  attempt_->next_status = now_ + status_interval;
+  attempt_->open.empty() ? begin(cluster, requested_at) : check_progress(cluster);
+}
+
+void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
+  const auto& client = attempt_->client;
+  const auto& move = attempt_->move;
+  auto& result = attempt_->result;
+  auto plan = plan_move(with_own_age_reduced(cluster, local_.self(), now_ - requested_at), move);
+  if (!plan.obstacles.empty() && (!move.is_forced || plan.changes.empty()))
+    return finish(Reply::error(
+        "ERR nothing was changed: " + joined_briefly(plan.obstacles, most_shards_named, "; ") +
+        (move.may_take_over && !plan.changes.empty() ? ". With FORCE, the other shards are promoted" : "")));
+  if (const auto regions = data_regions(cluster);
+      plan.changes.empty() && !move.from.empty() && !regions.contains(move.from))
+    return finish(
+        Reply::error("ERR there is no region " + move.from + "; the regions are " + joined(regions, ", ")));
+  if (plan.changes.empty())
+    return finish(text_reply("No shard is left to move to " + move.to + ".\n", client.is_plain));
+  for (const auto& change : plan.changes) result += change.description + ".\n";
+  for (const auto& obstacle : plan.obstacles) result += obstacle + ", and is left out.\n";
+  // A server that gets a new primary ends the waits of its clients, so the reply cannot wait for that.
+  const bool gets_new_primary = std::ranges::any_of(plan.changes, [&](const HomeChange& one) {
+    return one.shard == local_.shard() && one.successor != local_.self();
+  });
+  if (plan.takes_over) {
+    result += possible_loss(plan, move, local_.unix_ms(requested_at));
+  } else if (gets_new_primary) {
+    result += "The switchover has begun. SWIM.REGION shows when it is complete.\n";
+  }
+  for (const auto line : split_words(result, "\n"))
+    out_.note(plan.takes_over ? NoteLevel::warning : NoteLevel::notice, "SWIM.REGION: " + std::string(line));
+  if (plan.takes_over || gets_new_primary) out_.reply(client.ticket, text_reply(result, client.is_plain));
+  attempt_->open = std::move(plan.changes);
+  attempt_->planned_at = now_;
+}
+
+void RegionCommand::check_progress(const Cluster& cluster) {
+  std::erase_if(attempt_->open, [&](const HomeChange& change) {
+    const Shard* shard = shard_of(cluster, change.successor);
+    return shard != nullptr && shard->home == attempt_->move.to && votes_at_home(cluster, *shard);
+  });
+  if (attempt_->open.empty())
+    finish(text_reply(attempt_->result + "The switchover is complete.\n", attempt_->client.is_plain));
+}
+
+void RegionCommand::step() {
+  constexpr Duration request_interval = milliseconds(200), request_time = seconds(1), timeout = seconds(10);
+  if (!attempt_ || attempt_->open.empty()) return;
+  if (clock_.due(attempt_->planned_at + timeout + settings_.lease_ttl * 5)) {
+    const auto text = "these moves have not completed in time: " +
+                      joined_briefly(attempt_->open, most_shards_named, "; ", &HomeChange::description) +
+                      ". Repeat the command";
+    out_.warn("SWIM.REGION: " + text);
+    return finish(Reply::error("PARTIAL " + text));
+  }
+  // The requests are repeated in case one is lost. A late one could hold writes again, or undo a move in the other direction.
+  if (now_ > attempt_->planned_at + request_time || !clock_.every(request_interval, attempt_->next_request))
+    return;
+  for (const auto& change : attempt_->open) {
+    if (change.slots) {
+      out_.send(change.successor, PromotionRequest{change.shard, *change.slots});
+    } else if (local_.home_of(change.shard) != attempt_->move.to) {
+      out_.send(change.successor, FailoverWish{change.shard});
+    }
+  }
+}
+
+void RegionCommand::finish(Reply reply) {
+  out_.reply(std::exchange(attempt_, std::nullopt)->client.ticket, std::move(reply));
+}
+
+}  // namespace vswim::core::status

@@ -1,0 +1,157 @@
+#include "core/status/region_plan.hpp"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <utility>
+
+#include "base/joined.hpp"
+#include "base/mutation.hpp"
+#include "core/status/advice.hpp"
+#include "core/status/region_advice.hpp"
+
+namespace vswim::core::status {
+
+namespace {
+
+bool can_be_handed_to(const Node& node, const std::string& region) {
+  return node.region == region && node.facts && node.facts->in_sync && node.facts->lease_ms > 0 &&
+         node.facts->refusal.empty();
+}
+
+// Only replicas at home confirm writes.
+bool would_refuse_writes(const Shard& shard, const Node& successor) {
+  const auto confirms = [&](const Node& node) {
+    return &node != &successor && node.region == successor.region && node.facts && !node.no_failover;
+  };
+  return std::cmp_less(std::ranges::count_if(shard.nodes, confirms), successor.facts->confirming_replicas);
+}
+
+// The coordinator takes over its own shard, because a server that gets a new primary ends the waits of its clients.
+const Node* planned_successor(const Shard& shard, const RegionMove& move) {
+  const auto rank = [&](const Node& node) {
+    return std::tuple(can_be_handed_to(node, move.to), !node.no_failover, !node.draining,
+                      node.id == move.coordinator, node.id);
+  };
+  const Node& best = *std::ranges::max_element(shard.nodes, {}, rank);
+  return can_be_handed_to(best, move.to) ? &best : nullptr;
+}
+
+// Gossip may not have brought the first slots of a new shard yet.
+bool has_slots(const Shard& shard) {
+  return shard.slots.any() || std::ranges::any_of(shard.nodes, [](const Node& node) {
+           return node.facts && (node.facts->complete_slots | node.facts->leaving_slots).any();
+         });
+}
+
+// The copies are from different moments, so two of them may have a slot that was moving, or none. Each slot goes to the shard with
+// the best evidence, and among those to the most recent copy. A shard that continues as it is keeps the slots that it has.
+void assign_slots(const Cluster& cluster, std::vector<std::pair<const Shard*, const Facts*>> copies,
+                  RegionPlan& plan) {
+  SlotSet left = SlotSet().set(), leaving_others, moving;
+  std::size_t shards = 0;
+  for (const auto& shard : cluster.shards) {
+    shards += has_slots(shard) ? 1 : 0;
+    if (std::ranges::any_of(copies, [&](const auto& copy) { return copy.first == &shard; })) continue;
+    const Facts* known = is_serving(shard) && !shard.home.empty() ? &*shard.primary()->facts : nullptr;
+    left &= ~(known != nullptr ? known->complete_slots : shard.slots);
+    if (known != nullptr) leaving_others |= known->leaving_slots;
+  }
+  std::ranges::stable_sort(copies, {}, [](const auto& copy) {
+    return copy.second->age_ms == 0 ? UINT64_MAX : copy.second->age_ms;
+  });
+  std::map<ShardId, SlotSet> assigned;
+  const auto assign = [&](const Shard* shard, const SlotSet& slots) {
+    assigned[shard->id] |= slots & left;
+    if (VSWIM_RULE(region_promoted_slots)) left &= ~slots;
+  };
+  for (const auto& [shard, facts] : copies) assign(shard, facts->complete_slots);
+  for (const auto& [shard, facts] : copies) moving |= left & (facts->leaving_slots | facts->arriving_slots);
+  left &= ~leaving_others;
+  for (const auto& [shard, facts] : copies) assign(shard, facts->leaving_slots);
+  for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots);
+  // A replica that has restarted does not see its log, so it is no sign of a move if only gossip knows its slots.
+  for (const auto& [shard, facts] : copies) {
+    if (facts->age_ms != 0) moving |= left & shard->slots;
+    assign(shard, shard->slots);
+  }
+  if (shards > 1) plan.moving_slots = moving;
+  for (auto& change : plan.changes) {
+    if (assigned.contains(change.shard)) change.slots = assigned.at(change.shard);
+  }
+}
+
+// A region that is lost during a switchover may still have had the votes. And after restarts, nobody may know the home any more.
+bool is_to_move(const Cluster& cluster, const Shard& shard, const RegionMove& move) {
+  if (shard.home != move.to && (move.from.empty() || shard.home == move.from)) return true;
+  if (!move.may_take_over || is_serving(shard) || shard.word() == nullptr || shard.word()->lease_ms > 0)
+    return false;
+  return shard.home.empty() || (shard.home == move.to && std::ranges::count(missing_voters(cluster, shard),
+                                                                            move.from, &Node::region) > 0);
+}
+
+// The copies in several regions are rarely equal, so a lead of less than a second does not count.
+const Node* newer_copy_elsewhere(const Shard& shard, const Node& successor) {
+  constexpr std::uint64_t tolerance_ms = 1'000;
+  const Facts& chosen = *successor.facts;
+  const auto found = std::ranges::find_if(shard.nodes, [&](const Node& node) {
+    if (!node.facts || !node.facts->has_copy || !supersedes(node.facts->version, chosen.version))
+      return false;
+    return chosen.age_ms == 0 || node.facts->age_ms + tolerance_ms < chosen.age_ms;
+  });
+  return found == shard.nodes.end() ? nullptr : &*found;
+}
+
+std::string why_no_move(const Shard& shard, const RegionMove& move) {
+  if (is_serving(shard)) return "has no replica in " + move.to + " that is in sync and could accept writes";
+  if (move.may_take_over) return "has no usable copy in " + move.to;
+  return "has no primary that answers and serves";
+}
+
+}  // namespace
+
+RegionPlan plan_move(const Cluster& cluster, const RegionMove& move) {
+  RegionPlan plan;
+  std::vector<std::pair<const Shard*, const Facts*>> copies;
+  for (const auto& shard : cluster.shards) {
+    if (!has_slots(shard) || shard.is_replaced || !is_to_move(cluster, shard, move)) continue;
+    const bool takes_over = move.may_take_over && !is_serving(shard);
+    const Node* successor = takes_over          ? best_copy(shard, move.to)
+                            : is_serving(shard) ? planned_successor(shard, move)
+                                                : nullptr;
+    const auto name = shard_name(cluster, shard);
+    if (successor == nullptr) {
+      plan.obstacles.push_back(name + " " + why_no_move(shard, move));
+      continue;
+    }
+    if (const Node* newer =
+            takes_over && !move.is_forced ? newer_copy_elsewhere(shard, *successor) : nullptr) {
+      plan.obstacles.push_back(name + " has a newer copy on " + newer->address + " in " + newer->region +
+                               ", which FORCE would discard");
+      continue;
+    }
+    const bool lacks_replicas = would_refuse_writes(shard, *successor);
+    if (lacks_replicas && !move.may_take_over) {
+      plan.obstacles.push_back(name + " has too few replicas in " + move.to + " for swim.min-sync-replicas");
+      continue;
+    }
+    const auto age_ms = successor->facts->age_ms;
+    const std::string how = !takes_over ? "without loss"
+                            : age_ms == 0
+                                ? "with a copy of unknown age"
+                                : "with a copy that is at most " + std::to_string(age_ms) + " ms old";
+    plan.changes.push_back(
+        {shard.id, successor->id, {}, joined(std::array{name, "moves to " + successor->address, how}, " ")});
+    if (lacks_replicas)
+      plan.changes.back().description +=
+          ", and refuses writes until you add a replica or lower swim.min-sync-replicas";
+    if (!takes_over) continue;
+    copies.emplace_back(&shard, &*successor->facts);
+    plan.age_ms = plan.age_ms && age_ms != 0 ? std::optional(std::max(*plan.age_ms, age_ms)) : std::nullopt;
+  }
+  plan.takes_over = !copies.empty();
+  assign_slots(cluster, std::move(copies), plan);
+  return plan;
+}
+
+}  // namespace vswim::core::status

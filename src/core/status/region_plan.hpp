@@ -1,0 +1,32 @@
+// Chooses the servers that take over when the homes of shards move to another region. These are pure functions of a status.
+#pragma once
+
+#include "core/status/cluster_status.hpp"
+
+namespace vswim::core::status {
+
+struct RegionMove {
+  std::string from, to;  // An empty `from` stands for all other regions.
+  NodeId coordinator;
+  bool may_take_over = false;  // PROMOTE
+  bool is_forced = false;      // Shards that cannot move stay where they are.
+};
+
+struct HomeChange {
+  ShardId shard;
+  NodeId successor;
+  std::optional<SlotSet> slots;  // of a takeover. Without them, the primary hands over.
+  std::string description;
+};
+
+struct RegionPlan {
+  std::vector<HomeChange> changes;
+  std::vector<std::string> obstacles;  // one for each shard that cannot move
+  bool takes_over = false;
+  std::optional<std::uint64_t> age_ms = 0;  // of the oldest copy that takes over, if all are known
+  SlotSet moving_slots;                     // Their keys may be missing, whatever their age.
+};
+
+RegionPlan plan_move(const Cluster& cluster, const RegionMove& move);
+
+}  // namespace vswim::core::status
