@@ -15,6 +15,7 @@
 #include "sim/main_jobs.hpp"
 #include "sim/main_swim.hpp"
 #include "sim/parse_number.hpp"
+#include "sim/regions/regions_run.hpp"
 #include "sim/report.hpp"
 #include "sim/scenario/main_scenario.hpp"
 #include "sim/self_forming.hpp"
@@ -51,6 +52,7 @@ int usage() {
       "  --losses 1|2          how many voters a shard may lose at once\n"
       "  --forming             fresh servers that form a cluster by themselves\n"
       "  --cutover             fresh servers that follow another cluster, and take over from it\n"
+      "  --regions             two regions with bounded reads, partitions, switchovers and promotions\n"
       "  --shared              administrators change users with SWIM.ALL\n"
       "  --confirmed           clients that want confirmed writes\n"
       "  --append-only         servers keep append-only files instead of dumps\n"
@@ -103,6 +105,8 @@ std::optional<Options> parse(int count, char** words) {
       options.world = sim::run_forming_seed;
     } else if (word == "--cutover") {
       options.world = sim::run_cutover_seed;
+    } else if (word == "--regions") {
+      options.world = sim::run_regions_seed;
     } else if (word == "--shared") {
       options.run.shares_configuration = true;
     } else if (word == "--confirmed") {

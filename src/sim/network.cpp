@@ -66,7 +66,7 @@ void Network::send_datagram(Parcel parcel) {
                       rng_.below(static_cast<std::uint64_t>(weather_.straggler_delay_max.ns)))};
   }
   auto when = scheduler_->now() + late;
-  if (link != links_.end()) when = std::max(when, link->second.clogged_until);
+  if (link != links_.end()) when = std::max(when + link->second.distance, link->second.clogged_until);
   scheduler_->at(when, [this, moved = std::move(parcel)] { arrive(moved); });
 }
 
@@ -104,8 +104,11 @@ void Network::pump(const StreamKey& key) {
     scheduler_->after(stream_retransmission, [this, key] { pump(key); });
     return;
   }
-  if (link != links_.end() && link->second.clogged_until > scheduler_->now()) {
-    scheduler_->at(link->second.clogged_until, [this, key] { pump(key); });
+  const auto due = link == links_.end()
+                       ? WorldTime{}
+                       : std::max(link->second.clogged_until, head.sent + link->second.distance);
+  if (due > scheduler_->now()) {
+    scheduler_->at(due, [this, key] { pump(key); });
     return;
   }
   const Frame arrived = std::move(stream.frames.front());
@@ -133,7 +136,8 @@ void Network::fail(const StreamKey& key) {
 
 void Network::carry(NodeIndex from, NodeIndex to, std::function<void()> arrival) {
   auto& link = links_[{from, to}];
-  const WorldTime when = std::max({link.last_arrival, link.clogged_until, scheduler_->now() + delay()});
+  const WorldTime when =
+      std::max({link.last_arrival, link.clogged_until, scheduler_->now() + delay() + link.distance});
   link.last_arrival = when;
   scheduler_->at(when, [this, from, to, run = std::move(arrival)] {
     if (!is_cut(from, to)) run();

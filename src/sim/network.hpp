@@ -4,6 +4,7 @@
 // between hosts.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -75,6 +76,11 @@ class Network {
   }
   // Everything sent on this link is held back and arrives, in one burst, when the clog bursts.
   void clog(NodeIndex from, NodeIndex to, WorldTime until) { links_[{from, to}].clogged_until = until; }
+  void delay_replication(NodeIndex from, NodeIndex to, WorldTime until) {
+    auto& last_arrival = links_[{from, to}].last_arrival;
+    last_arrival = std::max(last_arrival, until);
+  }
+  void set_distance(NodeIndex from, NodeIndex to, Duration latency) { links_[{from, to}].distance = latency; }
   void mend_all();
   bool is_cut(NodeIndex from, NodeIndex to) const;
   bool reaches(NodeIndex from, NodeIndex to) const;  // neither cut nor clogged
@@ -89,6 +95,7 @@ class Network {
   struct Link {
     bool cut = false;
     std::uint32_t loss_ppm = 0;
+    Duration distance;  // It is added to the delay.
     WorldTime clogged_until;
     WorldTime last_arrival;  // of carry()
   };

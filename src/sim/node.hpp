@@ -50,6 +50,8 @@ struct NodeConfig {
   bool slots = true;                  // If not, the server belongs to one data set.
   bool shares_configuration = false;  // It has a cluster secret, and knows SWIM.ALL.
   std::vector<core::ServerAddress> follow;
+  std::string region;
+  Duration replica_max_age;
 };
 
 struct Traps {                               // faults that wait for their moment

@@ -29,6 +29,10 @@ core::Settings core_settings(const NodeConfig& config) {
       !config.slots || config.shards != 0;  // A set gives its data only to servers that say so.
   settings.has_secret = config.shares_configuration;
   settings.follow = config.follow;
+  settings.region = config.region;
+  settings.require_full_coverage = config.region.empty();
+  settings.knows_regions = !config.region.empty();
+  settings.replica_max_age = config.replica_max_age;
   settings.shards = config.shards;
   settings.replicas = config.replicas;
   settings.drain = config.drain;
@@ -327,6 +331,9 @@ void Node::on_engine_message(NodeIndex from, const EngineMessage& message) {
     on_main_thread([&](Instant now) {
       const auto* asked = std::get_if<SyncRequest>(&message);
       const bool may_feed = asked != nullptr && core_->may_feed(now, {asked->host, asked->port});
+      const auto* stream = std::get_if<StreamWrite>(&message);
+      if (stream != nullptr && !stream->write.key.empty() && now >= core_->routing().lease_until)
+        core_->distrust_copy(now);
       engine_->on_message(around_.scheduler->now(), from, message, may_feed);
     });
   });
@@ -358,6 +365,7 @@ CoreSeen Node::core_seen() const {
   CoreSeen seen = seen_;
   seen.primary_here = routing.primary_here;
   seen.moves = provider_->is_moving();
+  seen.has_region = !config_.region.empty();
   // Whoever ends keeps its deadline for the fence alone, once it has given its lease back and serves nothing.
   const bool serves_nothing = !routing.primary_here && (routing.handed_over || !routing.replica_here);
   const bool without = routing.lease_until <= Instant{} || (lease_given_back_ && serves_nothing);

@@ -9,6 +9,7 @@ import pytest
 WORLDS = {
     "plain": [], "forming": ["--forming"], "two_losses": ["--losses", 2], "confirmed": ["--confirmed"],
     "append_only": ["--append-only", "--confirmed"], "set": ["--set"], "cutover": ["--cutover"], "shared": ["--shared"],
+    "regions": ["--regions"],
 }  # fmt: skip
 
 FRESH = int(os.environ.get("VSWIM_SEED") or random.randrange(10**4, 10**9))
@@ -18,13 +19,13 @@ pytestmark = pytest.mark.parametrize("first, count", [(1000, 50), (FRESH, 100)],
 
 @pytest.mark.parametrize("world", WORLDS)
 def test_no_invariant_breaks(simulate, first, count, world):
-    count *= 3 if world == "plain" else 1
+    count = {"plain": 3 * count, "regions": count // 3}.get(world, count)  # A seed with regions takes several times as long.
     output = simulate("shard", "--seeds", f"{first}-{first + count - 1}", "--minutes", 2, *WORLDS[world])
     report = json.loads(output.splitlines()[-1])
     assert report["seeds"] == count
     if world == "cutover":
         assert report["coverage"]["cutovers"] > count / 2
-    elif world != "forming":
+    elif world not in ("forming", "regions"):
         assert report["coverage"]["losses_after_ok"] > 0 and report["coverage"]["remedies"] > 0
 
 

@@ -1,6 +1,7 @@
 // I9: when a revision is acknowledged or called settled, every member of the shard with a live lease shows
 // it, and from then on none has a lease that shows less. Judged when something is settled, and when a Core
-// has worked. An entry that writes no register counts as applied together with the one before it.
+// has worked. An entry that writes no register counts as applied together with the one before it. With regions, so does an entry
+// about a failover, except at the primary (rule L14).
 #pragma once
 
 #include <algorithm>
@@ -20,6 +21,9 @@ class Acknowledged {
   explicit Acknowledged(Violations& violations) : violations_(&violations) {}
 
   void on_empty_entry(const ShardId& shard, std::uint64_t revision) { empty_.emplace(shard, revision); }
+  void on_failover_entry(const ShardId& shard, std::uint64_t revision) {
+    about_failover_.emplace(shard, revision);
+  }
   void on_settled(WorldTime now, NodeIndex at, const ShardId& shard, std::uint64_t revision,
                   const CoresSeen& all) {
     auto& newest = settled_[shard];
@@ -45,13 +49,17 @@ class Acknowledged {
  private:
   std::uint64_t applied(const CoreSeen& core) const {
     auto revision = core.shown;
-    while (revision != 0 && empty_.contains({core.shard, revision + 1})) ++revision;
+    const auto may_skip = [&](std::uint64_t next) {
+      return empty_.contains({core.shard, next}) ||
+             (core.has_region && !core.primary_here && about_failover_.contains({core.shard, next}));
+    };
+    while (revision != 0 && may_skip(revision + 1)) ++revision;
     return revision;
   }
 
   Violations* violations_;
   std::map<ShardId, std::uint64_t> settled_;
-  std::set<std::pair<ShardId, std::uint64_t>> empty_;
+  std::set<std::pair<ShardId, std::uint64_t>> empty_, about_failover_;
 };
 
 }  // namespace vswim::sim

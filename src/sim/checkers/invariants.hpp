@@ -68,6 +68,16 @@ constexpr Invariant invariants[] = {
     {"I33", "a change by SWIM.ALL that has succeeded is never undone, except by a later one",
      "administrators.cpp"},
     {"I34", "a server that returns has the current users before it answers clients", "administrators.cpp"},
+    {"I35", "a replica answers only if it has every write that is older than swim.replica-max-age-ms",
+     "regions/ledger.cpp"},
+    {"I36",
+     "a shard's primary, votes and confirmations stay at home, and a partition between regions fails no "
+     "write there",
+     "regions/regions_run.cpp"},
+    {"I37",
+     "a switchover loses no write, nor does a restart of the home; a promotion loses none from before the "
+     "time that it reports",
+     "regions/ledger.cpp"},
     {"history", "answers, order and reads agree with the committed log, in real time", "history"},
     {"answers", "every proposal is answered once", "answers"},
     {"disk", "what a node writes can be read", "seat_files"},

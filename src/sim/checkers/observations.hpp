@@ -36,6 +36,7 @@ struct CoreSeen {  // what one node's Core would answer a client, after a step o
   WorldTime away_until{};
   WorldTime synced_at{};
   bool moves = false;  // to another shard, where its data does not count
+  bool has_region = false;
 
   bool leased(WorldTime now) const { return alive && now < lease_until; }
   bool serves(WorldTime now) const { return primary_here && leased(now); }
