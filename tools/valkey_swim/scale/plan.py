@@ -44,10 +44,18 @@ def find_server(survey: Survey, name: str) -> Server:
     return found[0]
 
 
+def in_order_of_keeping(servers: list[Server]) -> list[Server]:
+    """Each region keeps the same proportion of its servers, beginning with the first by name."""
+    ordered = sorted(servers, key=natural_order)
+    regions = [[server for server in ordered if server.region == region] for region in {server.region for server in ordered}]
+    position = {server: index / len(region) for region in regions for index, server in enumerate(region)}
+    return sorted(ordered, key=position.__getitem__)
+
+
 def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
     if survey.is_set:
         raise Refusal("this is one data set, which has no shards; name the servers to remove with --drain")
-    others = sorted((server for server in survey.servers if server not in named and not server.is_arbiter), key=natural_order)
+    others = in_order_of_keeping([server for server in survey.servers if server not in named and not server.is_arbiter])
     wanted = shards * survey.copies_needed
     taken_back = [server.name for server in others[:wanted] if server.is_draining]
     if taken_back and not all(server.is_draining or server.has_failed for server in others[wanted:]):
@@ -106,6 +114,15 @@ def without_lost_servers(survey: Survey, plan: Plan) -> tuple[Survey, Plan]:
                                                staying=[server for server in plan.staying if server not in lost])
 
 
+def is_balanced(survey: Survey) -> bool:
+    """The module balances only the shards that have the same home region."""
+    homes: dict[str, list[int]] = {}
+    for shard in survey.shards:
+        homes.setdefault(shard.servers[0].region, []).append(shard.slots)
+    shares = [(count, sum(counts) / len(counts)) for counts in homes.values() for count in counts]
+    return all(abs(count - share) <= share * TOLERATED_IMBALANCE + 2 for count, share in shares)
+
+
 def slot_work(survey: Survey, plan: Plan) -> str:
     moves = [move for shard in survey.shards for move in shard.moves]
     counts = sorted((shard.slots for shard in survey.shards), reverse=True)
@@ -114,9 +131,7 @@ def slot_work(survey: Survey, plan: Plan) -> str:
         return f"Waiting for the open slots {', '.join(open_slots)}; if nothing moves them, run valkey-cli --cluster fix"
     if moves:
         return f"Moving slots: {size_text(sum(move['bytes_left'] for move in moves))} left to copy; {state}"
-    share = SLOTS / plan.shards
-    is_even = all(abs(count - share) <= share * TOLERATED_IMBALANCE + 2 for count in counts)
-    is_done = len(counts) == plan.shards and sum(counts) == SLOTS and (is_even or not survey.rebalances)
+    is_done = len(counts) == plan.shards and sum(counts) == SLOTS and (is_balanced(survey) or not survey.rebalances)
     return "" if is_done else f"Waiting for slots to move: {state}"
 
 

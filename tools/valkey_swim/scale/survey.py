@@ -21,6 +21,7 @@ class Server(NamedTuple):
     has_copy: bool  # It is a primary that serves, or a replica that is in sync.
     has_own_hostname: bool
     has_failed: bool
+    region: str = ""
 
     @property
     def name(self) -> str:
@@ -79,7 +80,7 @@ def parse_shard(shard: dict[str, Any], addresses: dict[str, str], own_hostnames:
         Server(node["id"], addresses.get(node["id"], node["address"]), node.get("hostname", ""), node["answers"],
                node.get("arbiter", False), node.get("draining", False), not node.get("no_failover"), node.get("keys", 0),
                node.get("serves") or node.get("in_sync", False), node.get("hostname") in own_hostnames,
-               node["health"] == "failed" and not node["answers"])
+               node["health"] == "failed" and not node["answers"], node.get("region", ""))
         for node in shard["nodes"]
     ]
     voters = [voter["id"] for voter in shard["voters"] if voter["role"] != "learner"]
