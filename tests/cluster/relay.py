@@ -2,7 +2,7 @@
 """A cable with jitter, for kernels without tc's netem: two TAP devices, one here and one in another process' network
 namespace, and every frame waits for a random time of its own, so that frames overtake each other.
 
-usage: relay.py <name here> <pid there> <most ms, or least-most ms>     (the other end is called eth0)
+usage: relay.py <name here> <pid there> <most ms, or least-most ms> [name there, by default eth0]
 """
 import ctypes
 import fcntl
@@ -35,7 +35,7 @@ def main():
     least_s, most_s = (float(ms or 0) / 1000 for ms in sys.argv[3].rpartition("-")[::2])
     here = tap(name)
     enter(f"/proc/{pid}/ns/net")
-    there = tap("eth0")
+    there = tap(sys.argv[4] if len(sys.argv) > 4 else "eth0")
     other, waiting, number = {here: there, there: here}, [], 0
     while True:
         timeout = max(0.0, waiting[0][0] - time.monotonic()) if waiting else None
