@@ -1,0 +1,276 @@
+#!/usr/bin/python3
+"""What docs/regions.md promises, in two regions that are 80 ms apart. bench/regions.py measures the times."""
+import time
+
+import pytest
+
+from expect import check_error
+from harness import Cluster, check, equal, main, settles, wait_until
+from numbered_writes import AgeReader, NumberedWriter
+from resp import SLOTS, tag_of
+from two_regions import CONFIRMED, LIMIT_S, ROUND_TRIP_MS, TwoRegions, address_text, ask_patiently, info, loss_time, report
+
+pytestmark = [pytest.mark.namespaces, pytest.mark.module_only("native cluster mode has no regions")]
+
+BOUND_MS = 1000
+BOUNDED = {"swim.replica-max-age-ms": BOUND_MS}
+PROMOTE = ("PROMOTE", "FROM", "east")
+
+
+def move(server, *words):
+    """Repeats the command if a busy server was late with its status, or if this one got a new primary meanwhile."""
+    def accepted():
+        reply = ask_patiently(server, "SWIM.REGION", *words)
+        if isinstance(reply, Exception):
+            check_error(reply, ("ERR nothing was changed", "TRYAGAIN", "UNBLOCKED"), words)
+            raise reply
+        return reply
+
+    return wait_until(accepted, f"SWIM.REGION {' '.join(words)}", LIMIT_S, every_s=0.2)
+
+
+def check_refusal(server, words, reason):
+    def is_refused():
+        reply = ask_patiently(server, "SWIM.REGION", *words)
+        check_error(reply, ("ERR", "TRYAGAIN"), words)
+        if reason not in str(reply):
+            raise reply
+        return True
+
+    wait_until(is_refused, f"{words} is refused with {reason!r}")
+
+
+def wait_for_status(server, *texts):
+    def check_status():
+        status = str(ask_patiently(server, "SWIM.STATUS"))
+        check(all(text in status for text in texts), f"the status lacks one of {texts}:\n{status}")
+
+    settles(check_status, limit_s=LIMIT_S)
+
+
+def test_a_cluster_forms_across_regions_and_both_write_through_a_partition():
+    with TwoRegions(4, 4, CONFIRMED | BOUNDED).form(shards=2) as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_homes(east, west)
+        remote = {}
+        for primary, replicas, _ in cluster.shards():
+            remote[primary.config["swim.region"]] = away = [one for one in replicas if one.host != primary.host]
+            equal((len(replicas), len(away)), (3, 2), f"all replicas and remote replicas of {primary}")
+        rpo_ms = wait_until(lambda: report(west[0])["rpo_ms"], "the RPO is known")
+        check(rpo_ms >= ROUND_TRIP_MS, f"an RPO of {rpo_ms} ms is less than a round trip")
+        wait_until(lambda: report(west[0])["warnings"] == [], "there are no warnings")
+
+        writers = [NumberedWriter(home, cluster.hash_tag(home), home) for home in (east, west)]
+        readers = [AgeReader(remote["east"][0], writers[0], west), AgeReader(remote["west"][0], writers[1], east)]
+        with writers[0], writers[1], readers[0], readers[1]:
+            for reader in readers:
+                reader.wait_for_answers()
+            cluster.cut()
+            cluster.wait_partition_noticed()
+            for writer, reader in zip(writers, readers):
+                reader.wait_for_refusals()
+                writer.wait_for_writes()
+            wait_for_status(west[0], "SWIM.REGION PROMOTE FROM east")
+            cluster.restore()
+            for reader in readers:
+                reader.wait_for_answers()
+        cluster.wait_homes(east, west)
+        for home, writer, reader in zip((east, west), writers, readers):
+            equal(writer.first_missing(home.primary()), None, f"the first lost write in {home.name}")
+            check(reader.oldest_ms < BOUND_MS, f"an answer was {reader.oldest_ms} ms old")
+
+
+def test_votes_confirmations_and_failovers_stay_at_home():
+    with TwoRegions(3, 2, CONFIRMED | BOUNDED).assemble() as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        wait_until(lambda: info(east.primary())["swim_in_sync_replicas"] == "2", "only the replicas at home confirm")
+        equal([info(west[0])[name] for name in ("swim_region", "swim_home_region")], ["west", "east"], "CLUSTER INFO")
+        counted = east.primary().connect(LIMIT_S).pipeline([("SET", "other", 1), ("WAIT", 3, 300)])[-1]
+        check(counted <= 2, f"WAIT counts {counted} replicas, but only two are at home")
+        with NumberedWriter(east, "key", east) as writer, AgeReader(west[0], writer, west) as reader:
+            writer.wait_for_writes()
+            (victim := east.primary()).kill()
+            writer.wait_for_writes()
+            victim.start()
+            cluster.wait_homes(east)
+
+            cluster.cut()  # From here on, no vote or confirmation can come from west.
+            east.primary().lose()
+            writer.wait_for_writes()
+            cluster.restore()
+            reader.wait_for_answers()
+        check(reader.oldest_ms < BOUND_MS, f"an answer was {reader.oldest_ms} ms old")
+        primary = east.primary()
+        equal(writer.first_missing(primary), None, "the first lost write")
+        for server in west:
+            check("promoted:" not in server.log(), f"{server} has taken over")
+            wait_until(lambda: server.call("ROLE")[2:4] == [primary.port, "connected"], f"{server} follows", LIMIT_S)
+        east.replica().kill()
+        wait_until(lambda: str(east.primary().ask("SET", "other", 1)).startswith("NOREPLICAS"), "remote replicas do not count")
+
+
+@pytest.mark.also_on("8.0")
+def test_a_switchover_there_and_back_needs_no_full_sync_and_loses_nothing():
+    # Writes are not confirmed here, so the lease is long enough to rule out an unplanned failover.
+    with TwoRegions(3, 3, BOUNDED | {"swim.lease-ttl-ms": 5000}).assemble() as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        full_syncs = cluster.full_syncs()
+        check_refusal(west[0], ("SWITCHOVER", "FROM", "north"), "there is no region north; the regions are east, west")
+        with NumberedWriter(cluster, "key", east) as writer, AgeReader(west[1], writer, west) as reader:
+            # PROMOTE is a switchover too as long as the primary answers.
+            for home, words in ((west, ("switchover", "from", "EAST")), (east, ("SWITCHOVER",)), (west, PROMOTE)):
+                writer.wait_for_writes()
+                reply = move(home[0], *words)
+                check("may be lost" not in reply, reply)
+                cluster.wait_homes(home)
+                equal(move(home[1], *words), f"No shard is left to move to {home.name}.", "the repeated command")
+                reader.wait_for_answers()
+            writer.wait_for_writes()
+        equal(writer.first_missing(west.primary()), None, "the first lost write")
+        equal(cluster.full_syncs(), full_syncs, "the number of full syncs")
+        check(reader.oldest_ms < BOUND_MS, f"an answer was {reader.oldest_ms} ms old")
+
+
+def test_promote_reports_what_may_be_lost_and_the_region_fails_back():
+    began = time.time()
+    with TwoRegions(3, 2, CONFIRMED).assemble() as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        with NumberedWriter(east, "key", east) as writer:
+            writer.wait_for_writes(50)
+            cluster.cut()
+            writer.wait_for_writes()
+        cluster.kill(east)
+        check_refusal(west[0], ["SWITCHOVER"], "nothing was changed")
+        equal(west.primaries(), [], "the primaries in west before PROMOTE")
+
+        reported = loss_time(move(west[0], *PROMOTE))
+        equal(loss_time(wait_until(lambda: west[0].log().partition("Writes after")[2], "a log line")), reported, "the log")
+        ask_patiently(west[1], "SWIM.REGION", *PROMOTE)  # The reply depends on how far the first promotion has come.
+        cluster.wait_homes(west)
+        first_lost = writer.first_missing(west.primary())
+        check(first_lost is not None, "writes have crossed a link that was cut")
+        lost_at = writer.unix_time(first_lost)
+        check(began < reported <= lost_at, f"PROMOTE reports {reported}, and the first lost write is from {lost_at}")
+        equal(move(west[0], *PROMOTE), "No shard is left to move to west.", "the repeated command")
+
+        with NumberedWriter(west, "later", west) as later:
+            later.wait_for_writes()
+            cluster.restore()
+            east.start()
+            cluster.wait_homes(west)
+            move(east[0], "SWITCHOVER")
+            cluster.wait_homes(east)
+            later.wait_for_writes()
+        equal(later.first_missing(east.primary()), None, "the first write that the failback has lost")
+        equal(writer.first_missing(east.primary()), first_lost, "the first write that the promotion has lost")
+
+
+def test_promote_needs_force_if_a_shard_has_no_copy():
+    with TwoRegions(2, 1) as cluster:
+        copied, not_copied, survivor = cluster
+        cluster.assemble([copied, survivor], [not_copied]).wait_homes(cluster.east, cluster.east)
+        wait_until(lambda: copied.call("SET", tag_of(0), "value"), "a write")
+        cluster.wait_replicated()
+        wait_for_status(survivor, "no replica in region west is in sync")
+        check_refusal(survivor, ["SWITCHOVER"], "has no replica in west that is in sync")
+        cluster.kill(cluster.east)
+        check_refusal(survivor, PROMOTE, "has no usable copy in west. With FORCE")
+        equal(survivor.role(), "slave", "the role after the refusals")
+        reply = move(survivor, *PROMOTE, "FORCE")
+        check("is left out" in reply and f"moves to {address_text(survivor)}" in reply, reply)
+        equal(wait_until(lambda: survivor.call("GET", tag_of(0)), "the copy is served", LIMIT_S), "value", "the key")
+        check_error(survivor.ask("GET", tag_of(SLOTS - 1)), ("MOVED", "CLUSTERDOWN"), "a read of the other shard")
+
+
+def test_a_home_that_restarts_with_older_data_waits():
+    with TwoRegions(2, 1).assemble() as cluster:
+        east, (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        for value in ("old", "new"):
+            cluster.save()
+            wait_until(lambda: east.primary().call("SET", "key", value), "a write")
+            cluster.wait_replicated()
+        cluster.kill(east)
+        east.start()
+        wait_for_status(east[0], "its newest available copy is in region west", f"{remote.port} CLUSTER FAILOVER FORCE")
+        for server in east:
+            check_error(server.ask("GET", "key"), ("CLUSTERDOWN", "MOVED"), f"a read at {server}")
+        remote.call("CLUSTER", "FAILOVER", "FORCE")
+        cluster.wait_homes(cluster.west)
+        move(east[0], "SWITCHOVER")
+        equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "new", "the value")
+
+
+def test_a_home_that_has_resumed_empty_stops_when_it_finds_a_remote_copy():
+    with TwoRegions(1, 1, {"save": '""'}).assemble() as cluster:
+        (home,), (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        cluster.cut()
+        home.lose()
+        home.start()
+        wait_until(lambda: home.call("GET", "key") is None, "the home serves without data", LIMIT_S)
+        cluster.restore()
+        wait_for_status(home, "DOWN", f"{remote.port} CLUSTER FAILOVER FORCE")
+        wait_until(lambda: remote.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
+        equal(wait_until(lambda: remote.call("GET", "key"), "the remote copy is served", LIMIT_S), "value", "the key")
+
+
+def test_a_mistyped_region_does_not_move_the_home():
+    with TwoRegions(3, 1, CONFIRMED).assemble() as cluster:
+        cluster.wait_homes(cluster.east)
+        check_refusal(cluster.west[0], ["SWITCHOVER"], "too few replicas in west for swim.min-sync-replicas")
+        wait_until(lambda: cluster.east.primary().call("SET", "key", "value"), "a write")
+        (primary := cluster.east.primary()).lose()
+        primary.config["swim.region"] = "eats"
+        primary.start()
+        wait_until(lambda: cluster.east.primary().call("GET", "key") == "value", "a replica at home takes over", LIMIT_S)
+
+
+def test_a_set_is_promoted_while_its_home_is_only_cut_off():
+    with TwoRegions(2, 1, BOUNDED).form_set() as data_set:
+        east, west = data_set.east, data_set.west
+        data_set.wait_homes(east)
+        wait_until(lambda: east.primary().call("SET", "key", "shared"), "a write")
+        wait_until(lambda: west[0].call("GET", "key") == "shared", "the remote replica answers")
+        data_set.cut()
+        wait_until(lambda: str(west[0].ask("GET", "key")).startswith("MASTERDOWN"), "the remote replica refuses")
+        reply = move(west[0], *PROMOTE)
+        check("If region east is only cut off, it keeps accepting writes" in reply, reply)
+        for region in (west, east):
+            wait_until(lambda: region.primary().call("APPEND", "key", f" {region.name}"), f"{region.name} writes", LIMIT_S)
+        data_set.restore()
+        data_set.wait_homes(west)
+        move(east[0], "SWITCHOVER")
+        data_set.wait_homes(east)
+        equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "shared west", "the value")
+
+
+def test_bad_input_is_refused():
+    (server,) = cluster = Cluster(1).start()
+    cluster.create_small([server], [])
+    check_error(server.ask("SWIM.REGION"), "ERR this server has no region")
+    for name in ("two words", "a,b", "x" * 33, "süd", "line\nbreak"):
+        check_error(server.ask("CONFIG", "SET", "swim.region", name), "ERR", f"the region {name!r}")
+    server.call("CONFIG", "SET", "swim.region", "East")
+    wait_until(lambda: report(server)["shards"][0]["home"] == "east", "the shard has a home")
+    malformed = ["", "NOW", "JSON JSON", "PROMOTE", "PROMOTE FORCE", "PROMOTE FROM", "PROMOTE FROM ", "PROMOTE FROM a\r\nb"]
+    malformed += ["PROMOTE FROM west FORCE FORCE", "SWITCHOVER west", "SWITCHOVER FORCE", "SWITCHOVER FROM " + "x" * 10_000]
+    for words in malformed:
+        check_error(server.ask("SWIM.REGION", *words.split(" ")), "ERR syntax error", repr(words[:40]))
+    check_refusal(server, PROMOTE, "this server is in region east")
+    check_refusal(server, ("PROMOTE", "FROM", "west", "FORCE"), "there is no region west")
+    result = server.connect().pipeline([("MULTI",), ("SWIM.REGION", "SWITCHOVER"), ("EXEC",)])[-1]
+    check_error(result[0] if isinstance(result, list) else result, ("ERR", "EXECABORT"), "in a transaction")
+    check_error(server.ask("EVAL", "return redis.call('SWIM.REGION', 'SWITCHOVER')", 0), "ERR", "in a script")
+    server.call("ACL", "SETUSER", "application", "on", "nopass", "~*", "+@all", "-@admin")
+    replies = server.connect().pipeline([("AUTH", "application", "any"), ("SWIM.REGION", "SWITCHOVER")])
+    check_error(replies[-1], "ERR unknown subcommand", "the command is hidden from a user without @admin")
+
+
+if __name__ == "__main__":
+    main()
