@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What tools/demo shows, once the module is built. usage: demo.py [--set] [--keep]"""
+"""What tools/demo shows, once the module is built. usage: demo.py [--set] [--keep] | --regions"""
 import datetime
 import re
 import shlex
@@ -7,6 +7,7 @@ import sys
 import time
 
 from clusters import new_primary
+from demo_regions import run_regions
 from harness import (
     HOST, MODULE, NATIVE, VERSION, Cluster, Skipped, Writer, check, equal, load_keys, missing_keys, new_folder,
     print_logs, say, wait_until,
@@ -159,7 +160,7 @@ if __name__ == "__main__":
     if NATIVE:
         say("VSWIM_NATIVE is set: this is native cluster mode, for comparison")
     try:
-        (run_set if "--set" in sys.argv[1:] else run)()
+        (run_regions if "--regions" in sys.argv[1:] else run_set if "--set" in sys.argv[1:] else run)()
     except Skipped as reason:
         sys.exit(f"demo: {reason}")
     except (AssertionError, OSError) as failure:
