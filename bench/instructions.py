@@ -21,11 +21,12 @@ CONFIG = {"hz": 1, "swim.lease-ttl-ms": 60000, "swim.keeper": "no"}
 TURNS = {1: 16, 16: 1}  # of a slice, for each pipeline
 SLICES = 4
 ECHO = [(b"*2\r\n$4\r\nECHO\r\n$0\r\n\r\n", b"$0\r\n\r\n")]
+READONLY = [(b"*1\r\n$8\r\nREADONLY\r\n", b"+OK\r\n")]
 
 
 def require_valgrind(options: argparse.ArgumentParser) -> None:
     if not shutil.which("valgrind"):
-        options.error("--instructions needs valgrind (apt-get install valgrind)")
+        options.error("counting instructions needs valgrind (apt-get install valgrind)")
 
 
 def take_count(folder: pathlib.Path) -> int:
@@ -39,7 +40,8 @@ def take_count(folder: pathlib.Path) -> int:
 
 
 def of_a_turn(
-    address: tuple[str, int], pid: int, folder: pathlib.Path, batches: list[tuple[bytes, bytes]], turns: int
+    address: tuple[str, int], pid: int, folder: pathlib.Path, batches: list[tuple[bytes, bytes]], turns: int,
+    readonly: bool = False,
 ) -> float:
     """The average in the cheapest slice: a timer, or a turn that the scheduler has split, can only add instructions."""
     with lockstep.connected(address, pid, len(batches)) as connections:
@@ -49,6 +51,8 @@ def of_a_turn(
             lockstep.drive(connections[:1], ECHO, 1)
             return take_count(folder)
 
+        if readonly:
+            lockstep.drive(connections, READONLY * len(connections), 1)
         count(turns)  # This warms up, and discards what came before.
         loaded = min(count(turns) for _ in range(SLICES))
         echo_alone = min(count(0) for _ in range(2))
