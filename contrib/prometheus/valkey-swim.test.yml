@@ -77,6 +77,23 @@ tests:
         eval_time: 3m
         exp_samples: [{labels: '{alertname="ValkeyStandbyLags"}', value: 1}]
 
+  - name: a remote copy falls behind, is lost and returns, while another one only has a short full sync
+    interval: 15s
+    input_series:
+      - {series: 'valkey_swim_up{node="n"}', values: '1x28'}
+      - series: 'valkey_swim_region_copy_age_seconds{shard="a",region="west"}'
+        values: '0.1x4 15+15x7 Inf Inf Inf Inf Inf Inf Inf Inf 0.1x7'
+      - {series: 'valkey_swim_region_copy_age_seconds{shard="b",region="east"}', values: '0.1x10 Inf Inf 0.1x15'}
+    promql_expr_test:
+      - {expr: 'count(ALERTS)', eval_time: 1m, exp_samples: []}
+      - expr: count by (alertname, shard, region) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="ValkeyRegionCopyOld", shard="a", region="west"}', value: 1}]
+      - expr: count by (alertname, shard, region) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="ValkeyRegionWithoutCopy", shard="a", region="west"}', value: 1}]
+      - {expr: 'count(ALERTS)', eval_time: 6m, exp_samples: []}
+
   - name: the exporter has gone
     interval: 15s
     input_series: [{series: 'valkey_swim_up{node="n"}', values: '1x4 stale'}]

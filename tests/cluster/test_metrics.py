@@ -2,6 +2,7 @@
 """tools/metrics: a cluster that loses servers, a user with few rights, TLS, and wrong input. What the alerts, the dashboard and
 --help name is what it shows."""
 import collections
+import math
 import os
 import re
 import subprocess
@@ -9,13 +10,16 @@ import urllib.request
 
 import pytest
 
+from expect import settles
 from harness import HOST, ROOT, Cluster, Server, check, equal, main, new_folder, wait_until
 from processes import spawn, take_port
+from sets import DataSet
 from test_addresses import certificates, has_tls
 
 TOOL = ROOT / "tools/metrics"
 MONITORING = (ROOT / "docs/monitoring.md").read_text()
 RIGHTS = re.search(r"ACL SETUSER metrics on >\S+ (.*)", MONITORING)[1].split()
+OF_REGIONS = {"shard_home", "region_copy_age_seconds", "node_region", "replica_age_seconds"}
 
 
 class Metrics:
@@ -40,11 +44,11 @@ class Metrics:
             return page.read().decode()
 
     def read(self):
-        """{metric: {node or shard: (value, reason)}}"""
+        """{metric: {node or shard: (value, reason or region)}}"""
         found = collections.defaultdict(dict)
         for name, labels, value in re.findall(r"^valkey_swim_(\w+)(?:\{(.*)\})? (\S+)$", self.text(), re.M):
             labels = dict(re.findall(r'(\w+)="([^"]*)"', labels))
-            found[name][labels.get("node") or labels.get("shard")] = float(value), labels.get("reason", "")
+            found[name][labels.get("node") or labels.get("shard")] = float(value), labels.get("reason", labels.get("region", ""))
         return found
 
 
@@ -83,6 +87,7 @@ def test_a_shard_dies():
             equal(sorted(healthy["shard_slots"].values()), [(8192.0, "")] * 2, "slots of the shards")
             equal(primaries(healthy), {name_of(first), name_of(second)}, "primaries")
             equal(set(healthy["replica_in_sync"]), {name_of(replica), name_of(other)}, "replicas")
+            equal(OF_REGIONS & set(healthy), set(), "metrics of regions")
             names_exist(metrics.text())
             fields_are_described(first)
 
@@ -110,9 +115,39 @@ def test_a_shard_dies():
                 check("certificate" in metrics.log.read_text(), metrics.log.read_text())
 
 
+@pytest.mark.module_only("about the module")
+def test_a_region_loses_its_copy():
+    data = DataSet(2, 1)
+    regions = dict(zip(data.all, ("east", "west", "only-an-arbiter")))
+    for server, region in regions.items():
+        server.config["swim.region"] = region
+        server.start().call("ACL", "SETUSER", "metrics", "on", ">secret", *RIGHTS)
+    wait_until(lambda: any("swim_replica_age_ms" in server.call("SWIM.CLUSTER", "INFO") for server in data.servers), "a copy", 60)
+    primary, (remote,) = data.primary(), data.replicas()
+    shard = primary.call("SWIM.CLUSTER", "MYSHARDID")
+
+    def shows_copy():
+        found = metrics.read()
+        equal(found["shard_home"], {shard: (1, regions[primary])}, "homes")
+        equal(found["node_region"][name_of(remote)], (1, regions[remote]), "the region of the replica")
+        equal(set(found["replica_age_seconds"]), {name_of(remote)}, "servers with an age")
+        age, region = found["region_copy_age_seconds"][shard]
+        check(0 < age < 10 and region == regions[remote], f"the copy in {region} is {age} s old")
+        equal(metrics.text().count("region_copy_age_seconds{"), 1, "regions that need a copy")
+
+    with Metrics(name_of(primary), "--user", "metrics", password="secret") as metrics:
+        settles(shows_copy)
+    fields_are_described(primary)
+    remote.lose()
+    with Metrics(name_of(primary), "--user", "metrics", password="secret") as metrics:
+        lost = {shard: (math.inf, regions[remote])}
+        wait_until(lambda: metrics.read()["region_copy_age_seconds"] == lost, "an exporter that never saw the region misses it")
+
+
 def names_exist(text):
     shown = set(re.findall(r"^# TYPE (\w+)", text, re.M))
     shown.add("valkey_swim_follow_lag_seconds")  # Only a follower has it, as test_standby.py checks.
+    shown |= {f"valkey_swim_{name}" for name in OF_REGIONS}
     told = subprocess.run([TOOL, "--help"], capture_output=True, text=True, timeout=30).stdout
     equal(set(re.findall(r"^  (valkey_swim_\w+)", told, re.M)), shown, "metrics in --help")
     for path in [*(ROOT / "contrib").rglob("*.yml"), *(ROOT / "contrib").rglob("*.json")]:

@@ -35,6 +35,8 @@ FROM_FIELDS = (
     Definition("unconfirmed_replies_total", "counter", "Clients that were told UNCONFIRMED, or NOREPLICAS.",
                "swim_confirmations_(unknown|refused)"),
     Definition("dropped_bytes_total", "counter", "Bytes of writes dropped after a failover or a takeover.", "swim_dropped_bytes"),
+    Definition("replica_age_seconds", "gauge", "Age of the copy on a replica that is remote or has swim.replica-max-age-ms.",
+               "swim_replica_age_ms", 1000),
     Definition("majority", "gauge", "1: the node is in touch with a majority of its shard's voters.", "swim_log_has_majority"),
     Definition("pauses_total", "counter", "Times that the process stalled and gave up its lease.", "swim_clock_gaps"),
     Definition("state_file_writes_total", "counter", "Writes of the state file.", "swim_disk_writes"),
@@ -44,7 +46,7 @@ FROM_FIELDS = (
                "swim_(?:refused_(?!values|core_).*|bad_.*|wrong_cluster|unknown_sender|oversize)"),
 )
 
-# These are computed in node.py and cluster.py.
+# These are computed in node.py, cluster.py and regions.py.
 COMPUTED = (
     Definition("up", "gauge", "1: the node answers."),
     Definition("primary", "gauge", "1: the node is its shard's primary and has the lease to serve."),
@@ -58,6 +60,10 @@ COMPUTED = (
                "Age of the copy on a server that follows another cluster. It is +Inf until the server has first caught up."),
     Definition("unreached_nodes", "gauge", "Nodes reachable by only one of UDP and TCP; `protocol` is the one that fails."),
     Definition("shard_slots", "gauge", "Slots of the shard."),
+    Definition("node_region", "gauge", "1: the node is in `region`."),
+    Definition("shard_home", "gauge", "1: `region` is the home of the shard."),
+    Definition("region_copy_age_seconds", "gauge",
+               "Age of the shard's newest copy in `region`, which is not its home. It is +Inf if no copy of known age answers."),
     Definition("unassigned_slots", "gauge", "Slots that belong to no shard."),
 )
 

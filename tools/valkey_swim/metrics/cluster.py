@@ -11,8 +11,10 @@ from ..errors import Failure
 from ..topology import SLOTS, parse_shard
 from .catalog import Sample
 from .node import Node, read_node
+from .regions import region_samples
 
 NODES_AT_ONCE = 32
+STATUS_WAIT_S = 1  # SWIM.STATUS waits this long for servers that do not answer.
 
 
 class Shard(NamedTuple):
@@ -55,8 +57,7 @@ class Scrape:
 
     def shards(self) -> list[Shard]:
         """Asks the server that knows most about a healthy cluster. The list is empty if no server answers."""
-        candidates = sorted(self.nodes.items(), key=lambda item: (item[1].cluster_is_ok, item[1].known_nodes), reverse=True)
-        for address, node in candidates:
+        for address, node in self._best_informed_first():
             try:
                 with Connection(address, self._access, self._timeout_s) as connection:
                     if node.is_standby:
@@ -67,6 +68,20 @@ class Scrape:
                 del self.nodes[address]
                 self.problems[address] = str(problem)
         return []
+
+    def regions(self) -> list[Sample]:
+        """Asks nothing in a cluster without regions."""
+        for address in [address for address, node in self._best_informed_first() if node.has_region]:
+            try:
+                with Connection(address, self._access, self._timeout_s + STATUS_WAIT_S) as connection:
+                    return list(region_samples(json.loads(connection.ask("SWIM.STATUS", "JSON"))["shards"]))
+            except Failure as problem:
+                del self.nodes[address]
+                self.problems[address] = str(problem)
+        return []
+
+    def _best_informed_first(self) -> list[tuple[str, Node]]:
+        return sorted(self.nodes.items(), key=lambda item: (item[1].cluster_is_ok, item[1].known_nodes), reverse=True)
 
     def _read(self, address: str) -> Node:
         with Connection(address, self._access, self._timeout_s) as connection:
@@ -94,6 +109,7 @@ class Cluster:
         for name, shard in self._with_names(shards, scrape):
             shard_by_address = dict.fromkeys(shard.members.values(), name) | shard_by_address
             yield Sample("shard_slots", {"shard": name}, shard.slots)
+        yield from scrape.regions()
         for address in self._addresses:
             self._log_change(address, scrape.problems.get(address, ""))
             labels = {"shard": shard_by_address.get(address, ""), "node": address}

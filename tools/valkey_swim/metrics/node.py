@@ -21,6 +21,7 @@ class Node:
     cluster_is_ok: bool
     known_nodes: int
     is_standby: bool
+    has_region: bool
     samples: list[Sample]
 
 
@@ -37,6 +38,7 @@ def read_node(connection: Connection) -> Node:
             cluster_is_ok=fields["cluster_state"] == "ok",
             known_nodes=int(fields["cluster_known_nodes"]),
             is_standby="swim_follows" in fields,
+            has_region="swim_region" in fields,
             samples=[*summed_fields(fields), *health(fields), *replication_state(replication)],
         )
     except (KeyError, ValueError) as error:
@@ -64,6 +66,8 @@ def health(fields: dict[str, str]) -> Iterator[Sample]:
         yield Sample("writes_refused", {} if refusal == "no" else {"reason": refusal}, refusal != "no")
     if lag_ms := fields.get("swim_follow_lag_ms"):
         yield Sample("follow_lag_seconds", {}, int(lag_ms) / 1000 if lag_ms.isdecimal() else math.inf)
+    if region := fields.get("swim_region"):
+        yield Sample("node_region", {"region": region}, 1)
     for protocol in ("tcp", "udp"):
         names = re.findall(r"\w+", fields.get(f"swim_not_reached_by_{protocol}", ""))
         yield Sample("unreached_nodes", {"protocol": protocol}, len(names))

@@ -74,6 +74,26 @@ groups:
             It follows another cluster, whose newer writes a forced promotion would lose. SWIM.FOLLOW at any server of the standby
             says what is wrong.
 
+      - alert: ValkeyRegionWithoutCopy
+        expr: valkey_swim_region_copy_age_seconds == +Inf
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Region {{ $labels.region }} has no current copy of a shard"
+          description: >-
+            Shard {{ $labels.shard }} has no replica there, or its replicas there are down, cut off or still syncing. The region may
+            be unable to take over if the shard's home is lost. SWIM.REGION at a server in that region shows what it has.
+
+      - alert: ValkeyRegionCopyOld
+        expr: valkey_swim_region_copy_age_seconds > 10 < +Inf
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The copy of a shard in region {{ $labels.region }} is {{ $value }} s old"
+          description: >-
+            A promotion of that region would lose the newer writes of shard {{ $labels.shard }}. Check the link between the regions,
+            and whether the shard has a primary. SWIM.REGION shows how far each copy is behind.
+
       - alert: ValkeyLeaseLapses
         expr: increase(valkey_swim_lease_lapses_total[10m]) > 2.5 or increase(valkey_swim_fences_total[10m]) > 0.5
         labels: {severity: warning}
