@@ -7,7 +7,8 @@ SWIM.STATUS has said that any server may fail, a status that stays OK beside an 
 script, a primary that cannot save and does not hand over, a search module that misses keys or nodes, a module's command that
 takes data after its client has left, a backup that differs from the data, servers that differ in what SWIM.ALL manages, and a
 slot that stays unserved although every server is back with its disk. If a disk was lost, the commands that SWIM.STATUS prints
-have to end the outage. The timing of real servers never repeats, so a script may not fail every time.
+have to end the outage. lifecycle_regions.py and lifecycle_reads.py add the findings about regions and stale reads.
+The timing of real servers never repeats, so a script may not fail every time.
 """
 import argparse
 import contextlib
@@ -29,8 +30,11 @@ from judge_clients import Crowd, Subject, Worker
 from lifecycle_addresses import addresses_of
 from lifecycle_backups import Backups
 from lifecycle_copies import Copies
-from lifecycle_operator import Operator, attempt, happens, is_primary
-from lifecycle_oracle import judge_jobs
+from lifecycle_freezes import FreezeActions
+from lifecycle_operator import Operator, attempt, happens, is_primary, region_of
+from lifecycle_oracle import judge_jobs, without_split_brain
+from lifecycle_reads import stale_reads
+from lifecycle_regions import RegionActions, unrequested_moves
 from lifecycle_script import IF_OK, SLOW_SCRIPT_S, draw, parse, shrink
 from lifecycle_users import Administrator
 from resp import RespError
@@ -42,6 +46,7 @@ DRAIN_LIMIT_S = 120
 OK_LIMIT_S = 6
 SETTLING_S = 15  # A server settles for 20 s, and a request may take a few.
 REMEDY_LIMIT_S, REMEDIES_MAX = 10, 8
+OLDER_HOME_S = 4  # The operator gives a home this long to resume by itself.
 
 
 class Jobs(Subject):
@@ -155,16 +160,23 @@ def is_formed(operator):
     replicas = [s for s in operator.servers if s not in operator.arbiters and not is_primary(s)]
     wanted = operator.deployment.data_servers() - max(operator.deployment.shards, 1)
     linked = len(replicas) == wanted and all(s.replication().get("master_link_status") == "up" for s in replicas)
+    if operator.deployment.regions != "no":
+        return linked and operator.homes_have_formed()
     protected = all("swim_automatic_failover:yes" in s.call(operator.cluster, "INFO") for s in replicas)
     return linked and (protected or len(operator.servers) < 3)
 
 
+class FullOperator(RegionActions, FreezeActions, Operator):
+    """The operator with the actions that build on its basic ones."""
+
+
 class Run:
     def __init__(self, script, version):
-        self.script, self.clients, self.findings, self.events = script, Clients(script.deployment), [], []
+        self.script, self.clients = script, Clients(script.deployment)
         self.replaced = None, 0  # The last action has replaced this server, at this time.
         self.keys = [subject.key for subject in self.clients.subjects]
-        self.operator = Operator(script, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))
+        self.operator = FullOperator(script, version, self.clients, Copies(self.keys, script.deployment.cluster_command()))
+        self.findings, self.events = self.operator.findings, self.operator.events
 
     def watch(self, seconds):
         end = now() + seconds
@@ -198,7 +210,8 @@ class Run:
 
     def impairs(self, name, server):
         lacks_room = name == "fill_disk" and server in self.operator.disks.full and self.script.deployment.files != "none"
-        return (lacks_room or name == "stale_password") and server not in self.operator.arbiters
+        may_take_over = server not in self.operator.arbiters and not self.operator.is_remote(server)
+        return (lacks_room or name == "stale_password") and may_take_over
 
     def expect_risk(self, name, server):
         """The replica still works, but would not after a failover."""
@@ -215,7 +228,7 @@ class Run:
         if deployment.shards or deployment.confirmed == "yes" or is_slow or len(operator.disks.failed) != 1:
             return
         (failed,) = operator.disks.failed
-        others = [server for server in operator.servers if server is not failed and server not in operator.arbiters]
+        others = [s for s in operator.servers if s not in (failed, *operator.arbiters) and region_of(s) == region_of(failed)]
 
         def is_stuck():
             can_log_in = any((attempt(server, "CONFIG", "GET", "masterauth") or [None])[-1] == "" for server in others)
@@ -298,6 +311,14 @@ class Run:
         self.events.append((began, " ".join([name, *arguments, f"({chosen})" if chosen else ""])))
         return chosen
 
+    def recovers(self):
+        """A home that has restarted with older data than another region waits for the operator."""
+        for _ in range(REMEDIES_MAX if self.script.deployment.regions != "no" else 0):
+            if self.clients.all_see(lambda look: True, OLDER_HOME_S):
+                return True
+            self.operator.move_older_homes()
+        return self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S)
+
     def play(self):
         self.operator.start_all()
         wait_until(lambda: is_formed(self.operator), "the deployment has formed", 120, every_s=0.2)
@@ -308,19 +329,22 @@ class Run:
             administrator.start()
         if self.script.deployment.backups == "yes":
             backups.start()
+        if self.script.deployment.max_age:
+            self.operator.reader.start()
         try:
             wait_until(lambda: all(done(s.operations, "add") for s in self.clients.subjects), "the first writes", 60)
             for action in self.script.actions:
                 self.perform(*action)
             self.expect_handover()
             self.perform("repair")
-            served = self.clients.all_see(lambda look: True, RECOVERY_LIMIT_S)
+            served = self.recovers()
             if served and self.operator.servers_that_can_be_drained():
                 self.expect_drained_servers()
             self.watch(1)
         finally:
             for crowd in self.clients.crowds:
                 crowd.stop()
+            self.operator.reader.stop()
             backups.stop()
             administrator.stop()
         if served and self.script.deployment.users == "yes":
@@ -348,13 +372,20 @@ class Run:
                 self.events.append((now(), f"{command} ({server}): {attempt(server, *command.split())}"))
         return happens(self.all_are_served, REMEDY_LIMIT_S)
 
+    def judge_subject(self, key, operations):
+        operator, deployment = self.operator, self.script.deployment
+        operations, reads = (without_split_brain(some, operator.promotions) for some in (operations, operator.reader.reads[key]))
+        yield from judge_jobs(key, operations, operator.losses, deployment.confirmed == "yes", operator.promotions)
+        yield from stale_reads(key, operations, reads, deployment.max_age / 1000)
+        if deployment.regions != "no":
+            yield from unrequested_moves(key, operations, operator.regions, operator.requests)
+
     def judge(self):
         self.operator.reap()
         for server in self.operator.running():
             self.operator.note_crash_report(server)
-        confirmed = self.script.deployment.confirmed == "yes"
         for subject in self.clients.subjects:
-            self.findings += judge_jobs(subject.key, subject.operations, self.operator.losses, confirmed)
+            self.findings += self.judge_subject(subject.key, subject.operations)
         self.findings += [Finding("unexpected_reply", str(f), []) for crowd in self.clients.crowds for f in crowd.failures]
         self.findings += [Finding("crash", f"{server} has ended by itself", []) for server in self.operator.crashed]
 
@@ -408,6 +439,7 @@ def main():
     parser.add_argument("--minutes", type=float, default=0, help="go on with further seeds for so long")
     parser.add_argument("--play", type=pathlib.Path, metavar="FILE", help="run this script instead of drawing one")
     parser.add_argument("--server", choices=sorted(PRESENT), help="use this version instead of drawing one")
+    parser.add_argument("--regions", action="store_true", help="skip the seeds whose deployments have no regions")
     parser.add_argument("--shrink", action="store_true", help="shorten each script that fails, which takes many runs")
     options = parser.parse_args()
     try:
@@ -415,7 +447,8 @@ def main():
     except (OSError, ValueError) as problem:
         parser.error(f"{options.play}: {problem}")
     end, failures = time.monotonic() + 60 * options.minutes, 0
-    for seed in itertools.count(options.seed):
+    seeds = (seed for seed in itertools.count(options.seed) if not options.regions or draw(seed).deployment.regions != "no")
+    for runs, seed in enumerate(seeds, 1):
         version = options.server or random.Random(seed).choice(sorted(PRESENT))
         played = run(given or draw(seed), version)
         verdict = f"FOUND {played.report()}\n  The script and the logs are in {played.kept}." if played.findings else "ok"
@@ -424,7 +457,7 @@ def main():
             say(f"the shortest script that failed:\n{shrunk(played, version)}")
         failures += bool(played.findings)
         if time.monotonic() >= end:
-            say(f"{failures} of {seed - options.seed + 1} runs had a finding")
+            say(f"{failures} of {runs} runs had a finding")
             return int(failures > 0)
 
 

@@ -1,5 +1,6 @@
 """Reads the real copies of the data: the memory of servers that run, and the files of those that do not."""
 import contextlib
+import math
 import shutil
 
 from history import now
@@ -11,6 +12,7 @@ from resp import RespError
 from servers import Server
 
 DATA_FILES = ("dump.rdb", "appendonlydir")
+MAX_AGE = "swim.replica-max-age-ms"
 
 
 def jobs_in_memory(server, keys):
@@ -44,6 +46,7 @@ class Copies:
         self.keys, self.cluster = keys, cluster_command
         self.addresses, self.shards, self.drained, self.on_disk = {}, {}, {}, {}  # by server
         self.appended = set()  # Their append-only files had all removals when they were seen to be empty.
+        self.unbounded_until = {}  # by address: when its bound on the age of reads was last put back
 
     def note_drained(self, server):
         self.drained[server] = now()
@@ -66,16 +69,33 @@ class Copies:
         self.drained.pop(server, None)
         self.shards.pop(server, None)
 
+    def read_old_copy(self, server):
+        """A replica hides a copy that is too old, and a hidden copy would excuse losses. So this lifts the bound for a moment."""
+        self.unbounded_until[server.address], jobs = math.inf, None
+        with contextlib.suppress(OSError, RespError), contextlib.closing(server.connect(timeout_s=30)) as client:
+            client.call("CONFIG", "SET", MAX_AGE, 0)
+            jobs = jobs_in_memory(server, self.keys)
+            client.call("CONFIG", "SET", MAX_AGE, server.config[MAX_AGE])
+            self.unbounded_until[server.address] = now()
+        return jobs
+
     def read(self, server, starting):
         self.addresses.setdefault(server, set()).update(addresses_of(server))
         if server.alive() and not starting:
             jobs = jobs_in_memory(server, self.keys)
+            if jobs is None and MAX_AGE in server.config:
+                jobs = self.read_old_copy(server)
             with contextlib.suppress(OSError, RespError):  # The shard's id only tells which copies belong together.
                 self.shards[server] = server.call(self.cluster, "MYSHARDID")
         else:
             jobs = self.on_disk.get(server, {})
-        addresses = frozenset(self.addresses[server])
-        return Copy(addresses, self.shards.get(server), server.alive() or starting, jobs, self.drained.get(server, 0), starting)
+        addresses, running = frozenset(self.addresses[server]), server.alive() or starting
+        region = server.config.get("swim.region")
+        return Copy(addresses, self.shards.get(server), running, jobs, self.drained.get(server, 0), starting, region)
+
+    def written_off(self, server):
+        """A copy that does not count, but still tells which shard has served at its addresses."""
+        return Copy(frozenset(self.addresses.get(server, ())), self.shards.get(server), False, None, 0)
 
     def survey(self, servers, starting=()):
         """`starting`: servers that are about to load their files. Two passes find keys that are moving between shards."""

@@ -14,7 +14,7 @@ from lifecycle_copies import DATA_FILES
 from lifecycle_machines import UNPRIVILEGED, Disks, UnsyncedFiles, data_folder, reboot
 from lifecycle_oracle import Loss, Survey
 from lifecycle_scaling import ScalingActions
-from lifecycle_script import FILES, SERVERS_MAX, SLOW_SCRIPT_S, STALL_LIMIT_MS
+from lifecycle_script import FILES, SLOW_SCRIPT_S, STALL_LIMIT_MS
 from lifecycle_sidecars import SidecarActions
 from processes import new_folder, take_port
 from resp import RespError, slot_of
@@ -46,6 +46,10 @@ def attempt(server, *command):
 
 def is_primary(server):
     return (attempt(server, "ROLE") or [None])[0] == "master"
+
+
+def region_of(server):
+    return server.config.get("swim.region")
 
 
 def last_save(server):
@@ -87,6 +91,7 @@ class Operator(SidecarActions, ScalingActions):
         self.announcements, self.disks = Announcements(deployment.announce), Disks(small=script.has("fill_disk"))
         self.log_starts = {}  # by server, while it is meant to run: the length of its log before its last start
         self.crashed, self.reaped_at = [], now()
+        self.findings, self.events = [], []
         self.scripts = {}  # by server: the connection that gets the reply of its last slow script
         self.arbiters = [self.new_server({"swim.arbiter": "yes"}) for _ in range(deployment.arbiters)]
         for _ in range(deployment.data_servers()):
@@ -444,19 +449,23 @@ class Operator(SidecarActions, ScalingActions):
         for server in self.running():
             self.take_down([server], self.by_sigterm, starting=[server])
 
-    def add(self):
-        if len(self.servers) < SERVERS_MAX:
-            server = self.new_server()
+    def add(self, beside=None):
+        if len(self.servers) < self.deployment.most_servers():
+            server = self.new_server({"swim.region": region_of(beside)} if beside and region_of(beside) else {})
             self.publish_addresses()
             self.launch([server])
 
     def migrate(self, number):
         """Moves one subject's slot to the next primary, so that repeating the action brings it back."""
-        slot = slot_of(self.copies.keys[number % len(self.copies.keys)])
+        key = self.copies.keys[number % len(self.copies.keys)]
         primaries = [server for server in self.running() if is_primary(server)] if self.deployment.shards else []
         for source, target in zip(primaries, primaries[1:] + primaries[:1]):
-            if attempt(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", attempt(target, "CLUSTER", "MYID")):
+            if self.move_slot(key, source, target):
                 return
+
+    def move_slot(self, key, source, target):
+        slot = slot_of(key)
+        return attempt(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", attempt(target, "CLUSTER", "MYID"))
 
     def drain(self):
         """The clients remove all jobs and add no more, so that the servers have no keys."""

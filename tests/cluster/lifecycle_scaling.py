@@ -28,7 +28,7 @@ class ScalingActions:
         configure(server, "swim.drain", "no")
 
     def swap_server(self, server):
-        self.add()
+        self.add(beside=server)
         self.drain_server(server)
 
     def scale_down(self, server):

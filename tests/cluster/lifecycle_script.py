@@ -16,6 +16,9 @@ The first line may also have these settings:
   backups=yes              valkey-swim backup runs again and again
   users=yes                the servers have a secret, and SWIM.ALL keeps changing a user and a library (lifecycle_users.py)
   sidecars=all             the keepers run in sidecars (lifecycle_sidecars.py); with `some`, those of every second server do
+  regions=eeww             the region of each server, east or west, beginning with the arbiter; the letters repeat for further
+                           servers (lifecycle_regions.py)
+  max_age=500              this is swim.replica-max-age-ms, and a client checks it at all servers (lifecycle_reads.py)
 """
 import dataclasses
 import random
@@ -56,6 +59,10 @@ SIDECAR_WITH_TARGET = {
 }  # fmt: skip
 SIDECAR_PLAIN = {"restart_sidecars": 2, "thaw_sidecars": 2}
 SCALING = {"swap_server": 4, "scale_down": 3, "drain_server": 1, "undrain_server": 1}  # These are added to some scripts.
+REGIONS = {"e": "east", "w": "west"}
+REGION_SERVERS_MAX = 9  # Two shards with two servers in each region, and a spare one.
+REGION_WITH_TARGET = {"lose_region": 4, "freeze_region": 1, "freeze_and_promote": 2}
+REGION_WITH_NUMBER = {"switchover": 4, "promote": 0.5}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,6 +79,11 @@ class Deployment:
     backups: str = "no"
     sidecars: str = "no"
     users: str = "no"
+    regions: str = "no"
+    max_age: int = 0
+
+    def most_servers(self):
+        return SERVERS_MAX if self.regions == "no" else REGION_SERVERS_MAX
 
     def data_servers(self):
         return max(self.shards, 1) * (1 + self.replicas)
@@ -84,6 +96,10 @@ class Deployment:
         config = FILES[files] | {"swim.min-sync-replicas": int(self.confirmed == "yes")}
         if self.users == "yes":
             config["swim.secret"] = "5" * 64
+        if self.regions != "no":
+            config["swim.region"] = REGIONS[self.regions[number % len(self.regions)]]
+        if self.max_age:
+            config["swim.replica-max-age-ms"] = self.max_age
         if not self.shards:
             return config | {"swim.slots": "no"}
         return config | {
@@ -106,13 +122,13 @@ class Script:
 
 
 def is_action(name, *arguments):
-    if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING:
+    if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING | REGION_WITH_TARGET or name == "freeze":
         return len(arguments) == 2 and arguments[0] in TARGETS and arguments[1].isdigit()
-    if name in WITH_NUMBER:
+    if name in WITH_NUMBER | REGION_WITH_NUMBER:
         return len(arguments) == 1 and arguments[0].isdigit()
     if name == "wait":
         return len(arguments) == 1 and arguments[0].replace(".", "", 1).isdigit()
-    return name in PLAIN | SIDECAR_PLAIN and not arguments
+    return name in (*PLAIN, *SIDECAR_PLAIN, "return_region") and not arguments
 
 
 def parse(text):
@@ -121,12 +137,12 @@ def parse(text):
         raise ValueError("the script is empty")
     settings, choices = {}, {"files": (*FILES, "mixed"), "confirmed": ("yes", "no"), "rebalance": ("yes", "no")}
     choices |= {"seeds": SEEDS, "announce": ("no", *ANNOUNCED), "search": ("yes", "no"), "backups": ("yes", "no")}
-    choices |= {"sidecars": SIDECARS, "users": ("yes", "no")}
+    choices |= {"sidecars": SIDECARS, "users": ("yes", "no"), "regions": ("no",)}
     for word in lines[0]:
         name, _, value = word.partition("=")
-        if name in ("shards", "replicas", "arbiters") and value.isdigit():
+        if name in ("shards", "replicas", "arbiters", "max_age") and value.isdigit():
             settings[name] = int(value)
-        elif value in choices.get(name, ()):
+        elif value in choices.get(name, ()) or (name == "regions" and set(value) == set(REGIONS)):
             settings[name] = value
         else:
             raise ValueError(f"not a setting of a deployment: {word}")
@@ -165,7 +181,41 @@ def draw(seed):
         if seconds := rng.choice((0, 0, 0.1, 0.5, 2, 4)):
             actions.append(("wait", str(seconds)))
     script = with_sidecars(Script(deployment, tuple(actions)), random.Random(f"sidecars {seed}"))
-    return with_scaling(script, random.Random(f"scaling {seed}"))
+    script = with_scaling(script, random.Random(f"scaling {seed}"))
+    return with_freezes(with_regions(script, random.Random(f"regions {seed}")), random.Random(f"freezes {seed}"))
+
+
+def across_regions(deployment, rng):
+    """Each region gets enough servers to be the home of every shard, which takes two for each if writes are confirmed."""
+    least = 2 if deployment.confirmed == "yes" else 1
+    shards = min(deployment.shards, REGION_SERVERS_MAX // (2 * least))
+    count = max(shards, 1)
+    size = rng.randint(2 * least, min(6, REGION_SERVERS_MAX // count))
+    letters = [*REGIONS] * least * count + rng.choices([*REGIONS], k=(size - 2 * least) * count)
+    regions = rng.choices([*REGIONS], k=deployment.arbiters) + rng.sample(letters, len(letters))
+    return dataclasses.replace(deployment, shards=shards, replicas=size - 1, regions="".join(regions))
+
+
+def with_regions(script, rng):
+    """A lost region is usually replaced and brought back, and other actions may come between those steps."""
+    if rng.random() >= 0.25:
+        return script
+    weights, actions = REGION_WITH_TARGET | REGION_WITH_NUMBER, list(script.actions)
+    for name in rng.choices(list(weights), list(weights.values()), k=rng.randint(1, 4)):
+        number, at = str(rng.randrange(REGION_SERVERS_MAX)), rng.randint(0, len(actions))
+        actions.insert(at, (name, rng.choice(TARGETS), number) if name in REGION_WITH_TARGET else (name, number))
+        for step in [("wait", "2"), ("promote", number), ("return_region",), ("switchover", number)] * (name == "lose_region"):
+            if rng.random() < 0.75:
+                actions.insert(at := at + rng.choice((1, 1, 1, 2, 3)), step)
+    return Script(across_regions(script.deployment, rng), tuple(actions))
+
+
+def with_freezes(script, rng):
+    """Gives some scripts a bound on the age of reads. Freezes put that bound and the deletion of users to the test."""
+    max_age, actions = rng.choice((100, 500, 2000)) if rng.random() < 1 / 3 else 0, list(script.actions)
+    for _ in range(rng.randint(0, 2) if max_age or script.deployment.users == "yes" else 0):
+        actions.insert(rng.randint(0, len(actions)), ("freeze", rng.choice(TARGETS), str(rng.randrange(SERVERS_MAX))))
+    return Script(dataclasses.replace(script.deployment, max_age=max_age), tuple(actions))
 
 
 def with_scaling(script, rng):

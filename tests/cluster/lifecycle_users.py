@@ -5,12 +5,15 @@ import itertools
 import random
 import threading
 
+from history import now
 from judge import Finding
 from lifecycle_operator import attempt, happens, is_primary
 from resp import RespError
 
 LIBRARY = "#!lua name=fuzzed\nserver.register_function('number', function() return {} end)"
 CONVERGENCE_LIMIT_S = 40
+DELETION_LIMIT_S = 8
+CATCH_UP_S = 0.5  # A server that hears nothing from the others for so long goes on with the users that it knows.
 
 
 def stands(server, *command, user=None):
@@ -77,3 +80,30 @@ class Administrator(threading.Thread):
             wrong = [one for one in self.valid + self.revoked if bool(logs_in(members[0], one)) != (one in self.valid)]
             yield from (Finding("change_undone", f"password {one} of {self.valid=}, {self.revoked=}", []) for one in wrong)
             yield from (Finding("change_undone", f"{one} let a demoted user promote itself", []) for one in self.accepted_deputy)
+
+
+class DeletedUser:
+    """A user who logs in at a server, and is deleted while that server is frozen. This needs `users=yes`."""
+
+    def __init__(self, operator, server):
+        self.server, self.keys, self.client, self.is_waiting = server, operator.copies.keys, None, False
+        self.others = [other for other in operator.running() if other is not server]
+        if operator.deployment.users == "yes" and stands(server, "ACL", "SETUSER", "leaver", "on", ">secret", "~*", "+@all"):
+            with contextlib.suppress(OSError, RespError):
+                client = server.connect()
+                client.call("AUTH", "leaver", "secret")
+                client.ask("READONLY")
+                self.client = client
+
+    def delete_and_read(self):
+        if self.client and happens(lambda: stands(random.choice(self.others), "ACL", "DELUSER", "leaver"), DELETION_LIMIT_S):
+            with contextlib.suppress(OSError):
+                self.client.send(*(["SCARD", key] for key in self.keys))
+                self.is_waiting = True
+
+    def findings(self, thawed_at):
+        if self.client:
+            with contextlib.suppress(OSError), contextlib.closing(self.client):
+                is_answered = self.is_waiting and any(isinstance(self.client.read(), int) for _ in self.keys)
+                if is_answered and now() < thawed_at + CATCH_UP_S:
+                    yield Finding("deleted_user_read", f"{self.server} has answered a user who was deleted during its freeze", [])

@@ -6,7 +6,9 @@ from harness import check, equal, main
 from judge import DONE, UNKNOWN, Operation
 from lifecycle import run
 from lifecycle_operator import is_stock_panic
-from lifecycle_oracle import Copy, Loss, Survey, judge_jobs
+from lifecycle_oracle import Copy, Loss, Promotion, Survey, judge_jobs
+from lifecycle_reads import stale_reads
+from lifecycle_regions import Request, unrequested_moves
 from lifecycle_script import ANNOUNCED, SEEDS, draw, parse, shrink
 from rounds import SEED
 
@@ -134,6 +136,17 @@ PINNED = {
         slow_script_if_ok primary 0
         stale_password_if_ok replica 0
         lose primary 0""",
+    "lost_region_and_failback": """
+        shards=0 replicas=3 files=dumps confirmed=yes regions=eeww max_age=500
+        wait 1
+        lose_region primary 0
+        promote 0
+        return_region
+        switchover 0""",
+    "frozen_remote_replica_and_older_home": """
+        shards=1 replicas=2 files=none regions=eew max_age=500 users=yes
+        freeze replica 1
+        lose_region primary 0""",
 }
 
 
@@ -185,6 +198,41 @@ def test_a_removed_job_stays_away_while_a_later_copy_survives(survivor, expected
     equal(rules([*changes, operation("look", None, 9, {1})], [loss(set(), survivor)], True), expected, "findings")
 
 
+@pytest.mark.parametrize("safe_before, moving, survivor, expected", [
+    (0.5, [], set(), []), (0.5, [], {1}, ["confirmed_change_undone"]),
+    (2, [], set(), ["lost_before_reported_time"]), (2, ["key"], set(), []),
+])
+def test_a_promotion_may_lose_only_what_it_reports(safe_before, moving, survivor, expected):
+    operations, losses = [operation("add", 1, 1), operation("look", None, 9, set())], [loss({1}, copy(survivor))]
+    findings = judge_jobs("key", operations, losses, True, [Promotion(7, 8, safe_before, moving, losses)])
+    equal([finding.rule for finding in findings], expected, "findings")
+
+
+@pytest.mark.parametrize("home_restarts, remote_runs, expected", [
+    (True, True, ["older_copy_won"]), (True, False, []), (False, True, []),
+])
+def test_a_home_that_restarts_must_not_overwrite_a_running_remote_copy(home_restarts, remote_runs, expected):
+    home = copy(set())._replace(region="east", starting=home_restarts)
+    remote = copy({1}, remote_runs)._replace(region="west", addresses={"remote"})
+    losses = [loss({1})._replace(after=Survey(6, 6.1, [home, remote]))]
+    equal(rules([operation("add", 1, 1), operation("look", None, 9, set())], losses, False), expected, "findings")
+
+
+@pytest.mark.parametrize("region, began, expires, findings", [("west", 3, 4, 0), ("east", 3, 4, 1), ("west", 0, 1, 1)])
+def test_a_home_moves_only_on_request(region, began, expires, findings):
+    operations = [operation("add", 1, 2), operation("add", 2, 5)._replace(server="remote")]
+    regions, requests = {"primary": "east", "remote": "west"}, [Request(region, ["key"], began, expires)]
+    equal(len(list(unrequested_moves("key", operations, regions, requests))), findings, "findings")
+
+
+@pytest.mark.parametrize("read_at, read, kept, findings", [
+    (2, set(), set(), 0), (3, set(), set(), 1), (5, {1}, set(), 0), (6, {1}, set(), 1), (6, set(), set(), 0), (6, {1}, {1}, 0),
+])
+def test_a_read_may_miss_only_recent_or_lost_changes(read_at, read, kept, findings):
+    operations = [operation("add", 1, 1), operation("remove", {1}, 4), operation("look", None, 9, kept)]
+    equal(len(list(stale_reads("key", operations, [operation("read", None, read_at, read)], 1))), findings, "findings")
+
+
 def test_a_script_can_be_read_back():
     for seed in range(200):
         equal(parse(str(draw(seed))), draw(seed), f"the script of seed {seed}")
@@ -207,6 +255,7 @@ def test_only_a_replica_whose_own_save_failed_may_end_itself(role, panic, expect
 
 @pytest.mark.parametrize("text", [
     "", "files=tape", "seeds=none", "announce=yes", "shards=0\nexplode", "shards=0\nstop primary", "shards=0\nwait soon",
+    "regions=e", "regions=north", "max_age=old",
 ])
 def test_a_bad_script_is_refused(text):
     with pytest.raises(ValueError):
