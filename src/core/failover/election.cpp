@@ -58,7 +58,7 @@ void Election::exchange() {
 std::vector<Candidate> Election::rivals(Instant since) const {
   std::vector<Candidate> others;
   for (const auto& peer : local_.reachable_peers()) {
-    if (local_.is_remote(peer)) continue;
+    if (is_too_far_to_take_over(local_, peer)) continue;
     const auto* fresh = uses_.offsets.answer(peer, since);
     const bool is_newer = fresh != nullptr && supersedes(fresh->version, uses_.eligibility.version());
     if (peer == s_.deposed || (log_.in_sync() && !log_.in_sync()->value.nodes.contains(peer) && !is_newer))
@@ -160,7 +160,8 @@ void Election::step() {
   if (copy_.is_as_loaded() && peer_is_loading_files(local_))
     exchanging->deadline = clock_.in(file_exchange_timeout);
   const auto has_responded = [&](const NodeId& peer) {
-    const bool is_needless = peer == s_.deposed || (local_.is_remote(peer) && !copy_.is_as_loaded());
+    const bool is_needless =
+        peer == s_.deposed || (is_too_far_to_take_over(local_, peer) && !copy_.is_as_loaded());
     return is_needless || uses_.offsets.answer(peer, since) != nullptr;
   };
   if (std::ranges::all_of(local_.reachable_peers(), has_responded) || clock_.due(exchanging->deadline))

@@ -39,7 +39,7 @@ bool nothing_is_left(const LocalNode& local) {
 }
 
 std::string why_not_stand_here(const LocalNode& local, const EngineReport& engine, bool has_copy) {
-  if (local.is_remote(local.self()) && VSWIM_RULE(region_failover))
+  if (is_too_far_to_take_over(local, local.self()) && VSWIM_RULE(region_failover))
     return "it is outside of its shard's home region";
   return why_not_stand(engine, has_copy, local.settings);
 }
@@ -49,6 +49,11 @@ bool was_away(const LocalNode& local) {
 }
 
 }  // namespace
+
+bool is_too_far_to_take_over(const LocalNode& local, const NodeId& node) {
+  const auto& list = local.log.in_sync();
+  return local.is_remote(node) && !(list && list->value.nodes.contains(node));
+}
 
 std::uint64_t loaded_term(const LocalNode& local) {
   return local.copy.is_as_loaded() && local.engine.report.loaded_append_only ? local.copy.version().term : 0;

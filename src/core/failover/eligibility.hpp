@@ -79,4 +79,7 @@ inline CopyGrade grade_against_restarted(bool is_empty) {
 std::uint64_t loaded_term(const LocalNode& local);
 std::uint64_t candidate_offset(const LocalNode& local);
 
+// A remote replica takes over only during a switchover, while the log lists it as having the confirmed writes.
+bool is_too_far_to_take_over(const LocalNode& local, const NodeId& node);
+
 }  // namespace vswim::core

@@ -1,4 +1,4 @@
-// Keeps the primary's region in the shard log, so that replicas still know their home after that server has been forgotten.
+// Keeps the primary's region in the shard log, where the replicas read their home.
 #pragma once
 
 #include "core/services/component.hpp"
@@ -9,14 +9,7 @@ class HomeRecord : Component {
  public:
   using Component::Component;
 
-  void step() {
-    const auto& region = settings_.region;
-    if (!local_.primary_here || log_.home() == region || !log_.slots().owns_any() ||
-        !operations_.may_follow(write_))
-      return;
-    write_ = operations_.write_log(
-        {local_.log_write(home_key, region.empty() ? std::nullopt : std::optional(region))});
-  }
+  void step();
 
  private:
   Ticket write_;

@@ -133,7 +133,10 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
       finding.cause == Cause::no_failover ? "a replica that may take over" : "a third voter";
   return Advice{shard_name(cluster, shard) + " would not survive the loss of its primary: its home region " +
                     shard.home + " lacks " + missing,
-                "start the servers of that region that are down, or add one there"};
+                "start the servers of that region that are down, or add an empty one there" +
+                    (finding.cause == Cause::no_failover && !cluster.policy.has_one_shard
+                         ? " and send it CLUSTER REPLICATE " + shard.primary()->id.hex()
+                         : "")};
 }
 
 std::vector<std::string> region_warnings(const Cluster& cluster) {

@@ -34,12 +34,15 @@ std::vector<ShardCopies> copies_of_shards(const Cluster& cluster) {
   return all;
 }
 
-// It is 0 if the age of any copy is not known.
+// It is 0 if the age of any copy is not known. A slot that has just arrived may also lack much older keys.
 std::uint64_t recovery_point_ms(const std::vector<ShardCopies>& shards) {
   std::uint64_t oldest = 0;
   for (const auto& one : shards) {
     for (const auto& copy : one.copies) {
       if (copy.age_ms() == 0) return 0;
+      if (is_serving(*one.shard) &&
+          (one.shard->primary()->facts->complete_slots & ~copy.node->facts->complete_slots).any())
+        return 0;
       oldest = std::max(oldest, copy.age_ms());
     }
   }
@@ -81,9 +84,10 @@ std::string regions_text(const Cluster& cluster, const std::string& own_region) 
   const auto shards = copies_of_shards(cluster);
   const auto rpo_ms = recovery_point_ms(shards);
   std::string text = "This server is in region " + own_region + ". ";
-  text += rpo_ms == 0
-              ? "The RPO is unknown, because not every shard has a copy of known age in each other region.\n"
-              : "The RPO is " + std::to_string(rpo_ms) + " ms: every region has all writes that are older.\n";
+  text += rpo_ms == 0 ? "The RPO is unknown, because not every shard has a complete copy of known age in "
+                        "each other region.\n"
+                      : "The RPO is " + std::to_string(rpo_ms) +
+                            " ms: every region has all writes that are older than that.\n";
   for (const auto& [shard, copies] : shards) {
     text += "\n" + shard_name(cluster, *shard) +
             (cluster.policy.has_one_shard ? "" : ", hash tag " + hash_tag(*shard));

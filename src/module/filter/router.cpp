@@ -25,6 +25,13 @@ Connection connection_of(const Api& api, std::uint64_t client) {
   return {(info.flags & client_flag_tls) != 0, info.ipv6()};
 }
 
+bool has_unproven_slot(const core::RoutingTable& table) {
+  for (core::Slot slot = 0; slot < core::slot_count; ++slot) {
+    if (table.owner[slot] == table.own_route && !table.read_bound.slots[slot]) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 // ---- where the keys are ----
@@ -215,8 +222,11 @@ Verdict Router::refusal_in_set(bool write) {
 
 // This is for commands that cannot be redirected. The server itself refuses writes at a replica.
 bool Router::is_copy_too_old(const Command& command, Instant now) const {
-  if (!situation_.native_replica || table_.read_bound.allows_keyless(now) || table_.arriving) return false;
-  return command.reads_data() && !table_.holds_all_commands(now);
+  const auto& bound = table_.read_bound;
+  if (!bound.is_set || !situation_.native_replica || table_.arriving) return false;
+  if (bound.allows_keyless(now) && !table_.policy.routes_by_slot) return false;
+  if (!command.reads_data() || table_.holds_all_commands(now)) return false;
+  return !bound.allows_keyless(now) || has_unproven_slot(table_);
 }
 
 Verdict Router::judge_in_set(const Call& call, Instant now) {

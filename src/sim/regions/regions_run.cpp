@@ -105,7 +105,7 @@ class RegionsRun {
     constexpr std::array events{&RegionsRun::lose_primary,     &RegionsRun::cut_link,
                                 &RegionsRun::move_slot_unseen, &RegionsRun::move_slot_unseen,
                                 &RegionsRun::switch_over,      &RegionsRun::restart_home,
-                                &RegionsRun::promote};
+                                &RegionsRun::promote,          &RegionsRun::interrupt_switchover};
     for (const auto end = cluster_.now() + settings_.safety;
          cluster_.now() < end && cluster_.oracle().violations.empty();) {
       began_ = cluster_.now();
@@ -196,6 +196,18 @@ class RegionsRun {
     ledger_.expect_writes(began_, cluster_.now(), "a switchover");
     if (cluster_.oracle().coverage.full_syncs != full_syncs)
       violate("I37", "a switchover has needed a full sync");
+  }
+
+  void interrupt_switchover(NodeIndex primary) {
+    const ShardId shard = cluster_.shard_of(primary);
+    const NodeIndex successor = any_of(members(shard, 1 - region_of(primary)));
+    cluster_.call(successor, {"FAILOVER"});
+    cluster_.run_for(up_to(seconds(1)));
+    cluster_.crash(successor);
+    cluster_.run_for(seconds(8));
+    if (!cluster_.primary_of(shard))
+      violate("liveness", "the loss of the successor in a switchover stops its shard");
+    settle("an interrupted switchover");
   }
 
   // The servers of a shard's home come back with older files. If the shard then waits, its operator chooses the remote copy.
