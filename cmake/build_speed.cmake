@@ -7,7 +7,8 @@ option(VSWIM_CCACHE "Use ccache if it is installed" OFF)
 find_program(CCACHE ccache)
 if(VSWIM_CCACHE AND CCACHE)
   # Without this sloppiness, ccache stores nothing that uses a precompiled header. Relative paths let all checkouts share results.
-  set(launcher env CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} ${CCACHE})
+  # The locale is part of the key, so it must be the same for tools/test and for a build by hand.
+  set(launcher env -u LC_ALL LANG=C.UTF-8 CCACHE_SLOPPINESS=pch_defines,time_macros CCACHE_BASEDIR=${PROJECT_SOURCE_DIR} ${CCACHE})
   set(CMAKE_C_COMPILER_LAUNCHER ${launcher})
   set(CMAKE_CXX_COMPILER_LAUNCHER ${launcher})
   add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}=.)
