@@ -106,9 +106,9 @@ TEST_CASE("keys and values of registers survive the way there and back") {
   CHECK_FALSE(parse_key("shard:" + shard.hex() + ":slots:64"));
   CHECK_FALSE(parse_key("node:" + node.hex()));
   CHECK_FALSE(parse_key("node:xyz:info"));
-  NodeInfo info{7'000,       7'001,         17'000, "10.0.0.1", "a.example", "anna", "zone-1",
-                "192.0.2.7", "2001:db8::7", 7'002,  7'003,      true,        50,     "loading",
-                true,        true,          true,   true,       true};
+  NodeInfo info{7'000,     7'001,       17'000,        "10.0.0.1", "a.example", "anna", "zone-1",
+                "east",    "192.0.2.7", "2001:db8::7", 7'002,      7'003,       true,   50,
+                "loading", true,        true,          true,       true,        true};
   info.loads_files = true;
   info.origin = {"history", 3, 100, true};
   CHECK(parse_node_info(node_info_text(info)) == info);

@@ -51,7 +51,7 @@ TEST_CASE("Core tells its provider who serves slots, and who is in which zone") 
     std::string text;
     std::map<std::uint64_t, char> zones;
     for (std::size_t i = 0; i < cluster->size(); ++i) {
-      for (const auto& [id, cost, zone] : cluster->witness_costs(node)) {
+      for (const auto& [id, cost, zone, is_remote] : cluster->witness_costs(node)) {
         if (id.hex() != id_of(*cluster, i)) continue;
         text += std::to_string(i) + ":" + std::to_string(cost);
         if (zone != 0) text += zones.emplace(zone, static_cast<char>('a' + zones.size())).first->second;
