@@ -84,7 +84,8 @@ TEST_CASE("every setting but the secret can be an argument, sizes with the serve
     CAPTURE(setting.name);
     const auto* number = std::get_if<NumberSetting>(&setting.kind);
     const auto* choice = std::get_if<YesNoSetting>(&setting.kind);
-    const auto* word = std::string_view(setting.name) == "sidecar" ? "/socket" : "host:7000";
+    const std::string_view name = setting.name;
+    const auto* word = name == "sidecar" ? "/socket" : name == "region" ? "east" : "host:7000";
     const auto text = number ? std::to_string(number->most) : choice ? "YES" : word;
     const auto parsed = parse({setting.name, text});
     CHECK(parsed.ok == !std::holds_alternative<SecretSetting>(setting.kind));
