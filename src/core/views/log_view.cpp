@@ -43,7 +43,8 @@ void LogView::follow_namespace(std::uint64_t number) {
 bool LogView::concerns_rights(const contract::ShardLogUpdated& update) const {
   return update.snapshot || update.namespace_number != namespace_number_ ||
          std::any_of(update.registers.begin(), update.registers.end(), [](const contract::Register& reg) {
-           return reg.key == primaryship_key || reg.key == enabled_key || names_slots(reg.key);
+           return reg.key == primaryship_key || reg.key == enabled_key || names_slots(reg.key) ||
+                  import_job(reg.key);
          });
 }
 
