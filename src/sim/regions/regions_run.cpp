@@ -35,7 +35,9 @@ class RegionsRun {
   RunResult go() {
     if (world_.shards == 0) formed_ = form(cluster_, {world_.slots ? std::vector{4U, 5U} : std::vector{6U}});
     while (cluster_.size() < world_.seeds) cluster_.add_node();
-    const Duration max_age = std::array{milliseconds(300), seconds(1), seconds(8)}[rng_.below(3)];
+    const Duration max_age = has_long_delays()
+                                 ? seconds(20)
+                                 : std::array{milliseconds(300), seconds(1), seconds(8)}[rng_.below(3)];
     assign_regions(max_age);
     if (settle("formation")) {
       ledger_.start();
@@ -52,6 +54,9 @@ class RegionsRun {
 
  private:
   bool is_chaotic() const { return settings_.seed % 4 == 0; }
+  // An import gives up waiting for a replica after 10 s. These seeds have a delay and a bound beyond that.
+  bool has_long_delays() const { return settings_.seed % 8 == 5; }
+  Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
   ClusterSettings draw_world() {
     ClusterSettings world;
@@ -161,7 +166,8 @@ class RegionsRun {
   // The log and the data reach a replica at different times.
   void disturb_replica(NodeIndex primary, NodeIndex replica) {
     const auto kind = rng_.below(3);
-    if (kind == 0) return cluster_.network().delay_replication(primary, replica, cluster_.now() + seconds(4));
+    if (kind == 0)
+      return cluster_.network().delay_replication(primary, replica, cluster_.now() + replication_delay());
     if (kind == 1) return cluster_.network().set_extra_loss(primary, replica, 1'000'000);
     // Only the responses to its requests for the primary's position arrive.
     cluster_.network().set_tap([address = cluster_.node(replica).config().bus](const Parcel& parcel) {
@@ -176,7 +182,7 @@ class RegionsRun {
         disturb_replica(primary, replica);
     }
     move_slot();
-    cluster_.run_for(seconds(5));
+    cluster_.run_for(replication_delay() + seconds(1));
     if (settle("a slot migration")) ledger_.expect_writes(began_, cluster_.now(), "a slot migration");
   }
 
