@@ -125,8 +125,8 @@ constexpr std::string_view help_lines[] = {
     "    The cluster as this node sees it, a line for each node:",
     "    <id> <ip:port@bus-port[,hostname]> <flags> <primary> <pings> <pongs> <epoch> <link> <slot> ...",
     "READY [STRICT]",
-    "    Reply OK if a rollout may move on from this server to the next one. STRICT waits for absent "
-    "servers.",
+    "    Reply OK if a rollout may move on from this server to the next one.",
+    "    STRICT waits for absent servers.",
     "REGION [JSON|SWITCHOVER [FROM <region>]|PROMOTE FROM <region> [FORCE]]",
     "    Show the home region of each shard, move homes to this server's region without loss,",
     "    or continue without a region that is lost.",
