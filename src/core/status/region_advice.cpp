@@ -42,8 +42,10 @@ std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& s
 std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& shard) {
   const Node* copy = best_remote_copy(shard);
   const auto has_as_much = [&](const Node& node) {
-    const Age age =
-        node.facts && !node.is_remote ? compare(node.facts->version, copy->facts->version) : Age::unknown;
+    if (!node.facts || node.is_remote) return false;
+    // A primary that has resumed without data has a later term, so its version looks newer.
+    if (node.facts->keys == 0 && copy->facts->keys > 0) return false;
+    const Age age = compare(node.facts->version, copy->facts->version);
     return age == Age::equal || age == Age::newer;
   };
   if (copy == nullptr) return std::nullopt;
