@@ -68,6 +68,7 @@ add_dependencies(label_scenarios simulate)
 vswim_pytest(scenarios scenarios tests/simulator/test_scenarios.py::test_scenario)
 set_tests_properties(scenarios PROPERTIES COST 1000) # Under a sanitizer it takes longest, so it starts first.
 vswim_pytest(seeds.fixed seeds tests/simulator/test_seeds.py -k fixed)
+set_tests_properties(seeds.fixed PROPERTIES TIMEOUT 7200) # It yields the processors to the server tests.
 vswim_pytest(seeds.fresh fresh tests/simulator/test_seeds.py -k fresh)
 if(VSWIM_MUTATIONS)
   vswim_pytest(scenario_claims "scenarios;mutations" tests/simulator/test_scenarios.py::test_scenario_fails_without_its_rules)
