@@ -61,7 +61,8 @@ def enter_hub():
     run("mount", "--make-rprivate", "/")  # what tests mount ends with them, too
     run("ip", "link", "set", "lo", "up")
     try:
-        run("ip", "link", "add", "hub", "type", "bridge")
+        # By default a bridge takes the lowest hardware address of its ports, and replies get lost whenever that changes.
+        run("ip", "link", "add", "hub", "address", "02:00:00:00:00:ff", "type", "bridge")
         run("nft", "-f", "-", stdin=RULES % 20)
     except RuntimeError as problem:
         raise Skipped(f"no bridge or no nftables: {problem}") from None
