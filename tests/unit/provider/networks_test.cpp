@@ -170,3 +170,16 @@ TEST_CASE("streams that one restart breaks name nobody") {
   CHECK_FALSE(
       world.run_until(seconds(5), [&] { return !world.nodes[1].status["swim_not_reached_by_tcp"].empty(); }));
 }
+
+TEST_CASE("a node that restarts before it is declared dead is not reported as unreachable by TCP") {
+  World world;
+  form(world, 3);
+  world.crash(3);
+  for (int failures = 0; failures < 3; ++failures) {
+    world.nodes[1].provider->on_stream_failed(world.now, world.nodes[3].address);
+    world.run_for(seconds(1));
+  }
+  world.start(3);
+  CHECK_FALSE(
+      world.run_until(seconds(5), [&] { return !world.nodes[1].status["swim_not_reached_by_tcp"].empty(); }));
+}
