@@ -10,6 +10,7 @@ import pytest
 
 TOOLS = pathlib.Path(__file__).resolve().parents[2] / "tools"
 sys.path.append(str(TOOLS))
+from valkey_swim.metrics.regions import region_samples  # noqa: E402
 from valkey_swim.tls import TlsOptions, is_issued_for, make_context  # noqa: E402
 
 
@@ -114,3 +115,10 @@ def test_the_warning_comes_exactly_when_verify_name_would_refuse(common_name, al
             verified.add(host)
     assert verified == accepted
     assert {host for host in hosts if is_issued_for(handshake(certificate, host, verify_name=False), host)} == accepted
+
+
+@pytest.mark.parametrize("is_drained, regions", [(False, ["east", "west"]), (True, ["east"])])
+def test_a_drained_region_needs_no_copy(is_drained, regions):
+    shard = {"id": "a", "slot_count": 16384, "home": "east", "nodes": [{"region": "east", "arbiter": False}]}
+    spare = {"id": "b", "slot_count": 0, "nodes": [{"region": "west", "arbiter": False, "draining": is_drained}]}
+    assert [labels["region"] for _, labels, _ in region_samples([shard, spare])] == regions
