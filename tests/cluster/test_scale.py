@@ -261,6 +261,24 @@ def test_lost_spares_matter_only_if_they_are_to_stay():
     check_served(cluster[:2], keys, 1)
 
 
+def test_a_shard_comes_back_with_the_spare_that_failed_during_draining():
+    cluster = pods(5, 2, shards=1)
+    leaving, spare = cluster[3:]
+    for server in cluster[2:4]:
+        server.start()
+    scale(cluster[0], "--shards", 2)
+    keys = load_keys([cluster[0].address], 300)
+    node = spare.start().id()
+    wait_until(lambda: all(node in server.nodes() for server in cluster), "the spare has joined", 60)
+    spare.kill()
+    leaving.call("CONFIG", "SET", "swim.drain", "yes")
+    wait_until(lambda: cluster[0].cluster_info()["cluster_size"] == "1", "three servers make only one shard", 120)
+    spare.start()
+    scale(cluster[0], "--shards", 2, "--drain", address(leaving))
+    leaving.kill()
+    check_served(cluster.running(), keys, 2)
+
+
 def test_a_new_server_takes_the_place_of_a_lost_spare_with_its_name():
     cluster = pods(5, 2, shards=1)
     node = cluster[2].start().id()
