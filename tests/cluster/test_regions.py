@@ -5,9 +5,10 @@ import time
 import pytest
 
 from expect import check_error
-from harness import Cluster, check, equal, main, settles, wait_until
+from harness import Cluster, check, equal, load_keys, main, settles, wait_until
 from numbered_writes import AgeReader, NumberedWriter
 from resp import SLOTS, tag_of
+from test_scale import check_served, scale
 from two_regions import CONFIRMED, LIMIT_S, ROUND_TRIP_MS, TwoRegions, address_text, ask_patiently, info, loss_time, report
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.module_only("native cluster mode has no regions")]
@@ -131,6 +132,46 @@ def test_a_switchover_there_and_back_needs_no_full_sync_and_loses_nothing():
         equal(writer.first_missing(west.primary()), None, "the first lost write")
         equal(cluster.full_syncs(), full_syncs, "the number of full syncs")
         check(reader.oldest_ms < BOUND_MS, f"an answer was {reader.oldest_ms} ms old")
+
+
+def test_a_switchover_is_undone_at_once():
+    with TwoRegions(3, 3, {"swim.lease-ttl-ms": 5000}).assemble() as cluster:
+        cluster.wait_homes(cluster.east)
+        for home in (cluster.west, cluster.east) * 2:
+            reply = move(home[0], "SWITCHOVER")
+            check(f"moves to {home[0].host}" in reply, reply)
+            home.primary()
+
+
+def test_the_link_is_cut_during_switchovers():
+    with TwoRegions(3, 3, CONFIRMED).assemble() as cluster:
+        home, other = cluster.east, cluster.west
+        cluster.wait_homes(home)
+        with NumberedWriter(cluster, "key") as writer:  # It reaches both sides, so two primaries would lose some of its writes.
+            for round_trips in (1, 3, 6):
+                writer.wait_for_writes()
+                wait_until(lambda: other[0].call("CLUSTER", "FAILOVER"), "the switchover of the only shard begins")
+                time.sleep(round_trips * ROUND_TRIP_MS / 1000)
+                cluster.cut()
+                cluster.wait_partition_noticed()
+                cluster.restore()
+                writer.wait_for_writes()
+                move(other[0], "SWITCHOVER")
+                cluster.wait_homes(other)
+                home, other = other, home
+        equal(writer.first_missing(home.primary()), None, "the first lost write")
+
+
+def test_scaling_down_keeps_a_copy_of_each_shard_in_each_region():
+    with TwoRegions(3, 3, {"swim.rebalance": "yes"}).form(shards=3) as cluster:
+        cluster.wait_ok()
+        scale(cluster[0], "--shards", 3)
+        keys = load_keys(cluster.addresses, 100)
+        scale(cluster[0], "--shards", 2)
+        cluster.kill([server for server in cluster if server.call("CONFIG", "GET", "swim.drain")[1] == "yes"])
+        check_served(cluster.running(), keys, 2)
+        for primary, replicas, _ in cluster.shards():
+            equal(sorted(one.config["swim.region"] for one in (primary, *replicas)), ["east", "west"], "the regions of a shard")
 
 
 def test_promote_reports_what_may_be_lost_and_the_region_fails_back():

@@ -138,9 +138,16 @@ void add_region_facts(const Components& c, Facts& facts) {
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }
 
-// Only the members of a shard still know its home after its primary has been forgotten.
+// The word of a serving primary counts most, because news of a switchover takes a while to reach another region. Only the members
+// of a shard still know its home after its primary has been forgotten.
 void add_home(const LocalNode& local, Shard& shard) {
-  shard.home = local.home_of(shard.id);
+  const auto serving = std::ranges::find_if(
+      shard.nodes, [](const Node& node) { return node.facts && node.facts->serves && !node.region.empty(); });
+  if (serving != shard.nodes.end()) {
+    std::rotate(shard.nodes.begin(), serving, serving + 1);
+    shard.has_primary = true;
+  }
+  shard.home = is_serving(shard) ? shard.primary()->facts->home : local.home_of(shard.id);
   if (shard.home.empty() && shard.word() != nullptr) shard.home = shard.word()->home;
   for (auto& node : shard.nodes) node.is_remote = regions_differ(node.region, shard.home);
   const auto successor = successor_of(local.view, shard.id);

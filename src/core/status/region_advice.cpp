@@ -75,7 +75,7 @@ std::set<std::string> data_regions(const Cluster& cluster) {
 
 const Node* best_copy(const Shard& shard, const std::string& region) {
   const auto rank = [](const Node& node) {
-    return std::tuple(node.facts->offset, !node.no_failover, node.facts->age_ms != 0, node.id);
+    return std::tuple(node.facts->offset, !node.no_failover, node.facts->age_ms != 0);
   };
   const Node* best = nullptr;
   for (const auto& node : shard.nodes) {

@@ -59,6 +59,12 @@ Cluster with_own_age_reduced(Cluster cluster, const NodeId& self, Duration waite
   return cluster;
 }
 
+bool members_know_home(const Shard& shard) {
+  return std::ranges::all_of(shard.nodes, [&](const Node& node) {
+    return !node.facts || node.facts->lease_ms == 0 || !regions_differ(node.facts->home, shard.home);
+  });
+}
+
 const Shard* shard_of(const Cluster& cluster, const NodeId& node) {
   const auto found = std::ranges::find_if(cluster.shards, [&](const Shard& shard) {
     return std::ranges::count(shard.nodes, node, &Node::id) > 0;
@@ -151,7 +157,8 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
 void RegionCommand::check_progress(const Cluster& cluster) {
   std::erase_if(attempt_->open, [&](const HomeChange& change) {
     const Shard* shard = shard_of(cluster, change.successor);
-    return shard != nullptr && shard->home == attempt_->move.to && votes_at_home(cluster, *shard);
+    return shard != nullptr && shard->home == attempt_->move.to && votes_at_home(cluster, *shard) &&
+           members_know_home(*shard);
   });
   if (attempt_->open.empty())
     finish(text_reply(attempt_->result + "The switchover is complete.\n", attempt_->client.is_plain));
@@ -173,7 +180,8 @@ void RegionCommand::step() {
   for (const auto& change : attempt_->open) {
     if (change.slots) {
       out_.send(change.successor, PromotionRequest{change.shard, *change.slots});
-    } else if (local_.home_of(change.shard) != attempt_->move.to) {
+    } else if (const auto primary = local_.view.primary_of(change.shard);
+               !primary || local_.region_of(*primary) != attempt_->move.to) {
       out_.send(change.successor, FailoverWish{change.shard});
     }
   }
