@@ -62,8 +62,7 @@ Paths::Review Paths::review(Instant now, const swim::Swim& members, std::span<co
 void Paths::find_failed(Instant now, const swim::Swim& members) {
   for (const auto& member : members.members()) {
     if (!present(member) || std::ranges::find(failed_, member.record.address) == failed_.end()) continue;
-    auto& trouble =
-        streams_.try_emplace(member.record.id, Trouble{member.record.life.generation}).first->second;
+    auto& trouble = streams_.try_emplace(member.record.id, Trouble{member.record.life}).first->second;
     if (trouble.failures > 0 && trouble.tried_at <= trouble.failed_at)
       continue;  // one restart breaks several
     trouble.failed_at = now;
@@ -77,7 +76,7 @@ void Paths::review_streams(Instant now, const swim::Swim& members, Review& revie
     const auto member = members.find(node);
     const bool waits = trouble.tried_at > trouble.failed_at;
     const bool works = waits && now - trouble.tried_at >= no_news;
-    if (!member || !present(*member) || member->record.life.generation != trouble.generation || works) {
+    if (!member || !present(*member) || member->record.life != trouble.life || works) {
       review.changed |= trouble.named;
       if (works && trouble.named)
         review.notes.push_back({NoteLevel::notice, who(*member) + " is reached by TCP again"});

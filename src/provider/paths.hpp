@@ -36,8 +36,8 @@ class Paths {
   std::string without_datagrams() const;  // this node's own, if it gets none
 
  private:
-  struct Trouble {          // with streams to who is alive
-    Generation generation;  // Failures from before a restart say nothing about a firewall.
+  struct Trouble {    // with streams to who is alive
+    swim::Life life;  // Failures from before a restart or a partition say nothing about a firewall.
     Instant failed_at{}, tried_at{};
     int failures = 0;
     bool named = false;
