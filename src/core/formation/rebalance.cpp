@@ -42,9 +42,14 @@ std::vector<SlotMove> plan_moves_at_home(const LocalNode& local, std::vector<Sha
   const auto is_elsewhere = [&](const ShardSlots& one) {
     return regions_differ(local.settings.region, local.home_of(one.shard));
   };
-  if (!std::ranges::all_of(sharers, is_elsewhere)) std::erase_if(sharers, is_elsewhere);
-  std::erase_if(leavers, is_elsewhere);
-  return plan_slot_moves(sharers, leavers);
+  SlotSet elsewhere;
+  const auto leave_out = [&](const ShardSlots& one) {
+    if (is_elsewhere(one)) elsewhere |= one.slots;
+    return is_elsewhere(one);
+  };
+  if (!std::ranges::all_of(sharers, is_elsewhere)) std::erase_if(sharers, leave_out);
+  std::erase_if(leavers, leave_out);
+  return plan_slot_moves(sharers, leavers, slot_count - elsewhere.count());
 }
 
 bool has_all_copies(const LocalNode& local, const PlacedShard& shard) {

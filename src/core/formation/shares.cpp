@@ -34,16 +34,16 @@ SlotSet take_first(SlotSet& from, std::size_t count) {
 }  // namespace
 
 std::vector<SlotMove> plan_slot_moves(const std::vector<ShardSlots>& sharers,
-                                      const std::vector<ShardSlots>& leavers) {
+                                      const std::vector<ShardSlots>& leavers, std::size_t slots_to_share) {
   if (sharers.empty()) return {};
   SlotSet leaving;
   for (const auto& shard : leavers) leaving |= shard.slots;
   std::vector<Account> accounts;
   for (const auto& shard : sharers) {
-    const bool one_more = accounts.size() < slot_count % sharers.size();
+    const bool one_more = accounts.size() < slots_to_share % sharers.size();
     // Gossip may still list a slot at its former owner when a leaver has just received it.
     accounts.push_back(
-        {{shard.shard, shard.slots & ~leaving}, slot_count / sharers.size() + (one_more ? 1 : 0)});
+        {{shard.shard, shard.slots & ~leaving}, slots_to_share / sharers.size() + (one_more ? 1 : 0)});
   }
   if (leaving.none() && std::ranges::none_of(accounts, &Account::is_off)) return {};
   for (const auto& shard : leavers) accounts.push_back({shard});

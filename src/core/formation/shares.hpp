@@ -21,6 +21,7 @@ struct SlotMove {
 // Equal shares for all `sharers`, and everything of `leavers` to them. Nothing moves between sharers of whom none is
 // off by more than 2 %, as with valkey-cli --cluster rebalance.
 std::vector<SlotMove> plan_slot_moves(const std::vector<ShardSlots>& sharers,
-                                      const std::vector<ShardSlots>& leavers);
+                                      const std::vector<ShardSlots>& leavers,
+                                      std::size_t slots_to_share = slot_count);
 
 }  // namespace vswim::core
