@@ -7,6 +7,36 @@
 
 namespace vswim::core {
 
+namespace {
+
+std::uint32_t next_attempt(const LocalNode& local) {
+  std::uint32_t attempt = 0;
+  for (const auto& shard : local.lineage.takeovers_of(local.shard()))
+    attempt = std::max(attempt, local.lineage.founding(shard)->attempt + 1);
+  return attempt;
+}
+
+// A user repeats a takeover if its founder fails before it serves. Returns the shard that has resulted from that.
+std::optional<ShardId> repeated_takeover(const LocalNode& local, const Founding& own) {
+  for (const auto& shard : local.lineage.takeovers_of(own.of)) {
+    const auto* published = local.view.shard(shard);
+    const bool has_served = (published != nullptr && published->primary) || local.lineage.has_heirs(shard);
+    if (shard != local.shard() && has_served && local.lineage.founding(shard)->attempt >= own.attempt)
+      return shard;
+  }
+  return std::nullopt;
+}
+
+// A repeated takeover also outranks the claims that an earlier founder makes while it is cut off.
+contract::Batch claim_inherited_slots(const LocalNode& local, const Founding& founding) {
+  return slot_batch(local, founding.slots, [&](Slot slot, const SlotEntry& entry) {
+    return SlotEntry{
+        SlotState::active, next_claim(std::max(local.claim_seen(slot), entry.claim) + founding.attempt), {}};
+  });
+}
+
+}  // namespace
+
 void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
   const bool is_enabled = uses_.policy.is_enabled_as_cluster();
   uses_.policy.keep_enabled(is_enabled);
@@ -23,8 +53,8 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
                           "here are dropped when the two sides reconnect");
   const auto since_ms = local_.unix_ms(std::min(now_, uses_.kinship.leaseless_since()));
   const bool was_primary = view_.primary_of(local_.shard()) == local_.self();
-  const Founding founding{local_.shard(), engine_.offset,  since_ms, was_primary,
-                          by_user,        copy_.version(), slots,    is_enabled};
+  const Founding founding{local_.shard(),  engine_.offset, since_ms,   was_primary,         by_user,
+                          copy_.version(), slots,          is_enabled, next_attempt(local_)};
   const auto then = [this, founding](const contract::Completed& done) {
     if (!succeeded(done)) return out_.warn("failover: TAKEOVER failed: " + done.text);
     contract::Batch batch{{founding_key(local_.shard()), founding_text(founding), std::nullopt}};
@@ -43,7 +73,11 @@ void Founder::name_first_primary() {
   if (!uses_.restart.may_propose()) return;
   contract::Batch inherited;
   if (const auto* founding = local_.lineage.founding(local_.shard())) {
-    inherited = claim_batch(local_, founding->slots);
+    if (const auto winner = repeated_takeover(local_, *founding); winner && founding->by_user) {
+      operations_.save_gossip({local_.gossip_write(successor_key(local_.shard()), winner->hex())});
+      return uses_.restart.delay_proposals(settings_.lease_ttl);
+    }
+    inherited = claim_inherited_slots(local_, *founding);
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
     std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
   }

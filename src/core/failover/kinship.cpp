@@ -26,6 +26,29 @@ std::optional<ShardId> strongest(const LocalNode& local, Kin kind, const Wanted&
   return first;
 }
 
+std::optional<ShardId> recorded_successor(const ClusterView& view, const ShardId& shard) {
+  constexpr int longest_chain = 100;  // A faulty peer might publish a circle.
+  std::optional<ShardId> last;
+  for (int i = 0; VSWIM_RULE(heir) && i < longest_chain; ++i) {
+    const auto* text = view.global().value(successor_key(last.value_or(shard)));
+    const auto next = text == nullptr ? std::nullopt : ShardId::parse(*text);
+    if (!next) return last;
+    last = next;
+  }
+  return std::nullopt;
+}
+
+// These are the related shards, and the substitutes of a shard that this one has replaced by a takeover.
+std::map<ShardId, Kin> competitors(const LocalNode& local) {
+  auto shards = local.lineage.kin_of(local.shard());
+  const auto* founding = local.lineage.founding(local.shard());
+  if (founding == nullptr || !founding->by_user) return shards;
+  for (const auto& [shard, kin] : local.lineage.kin_of(founding->of)) {
+    if (kin == Kin::descendant) shards[shard] = Kin::worse_rival;
+  }
+  return shards;
+}
+
 }  // namespace
 
 // A slow command may cost the lease, because the voters change when the partition heals. That does not undo the service before it.
@@ -51,7 +74,7 @@ void Kinship::note_service() {
 void Kinship::withdraw_claims_of_losers() {
   if (!local_.primary_here || !went_on()) return;
   contract::Batch batch;
-  for (const auto& [shard, kin] : local_.lineage.kin_of(local_.shard())) {
+  for (const auto& [shard, kin] : competitors(local_)) {
     const auto* meta = view_.shard(shard);
     const bool is_stronger =
         kin == Kin::ancestor || (kin == Kin::better_rival && local_.has_live_member(shard));
@@ -89,16 +112,13 @@ bool Kinship::went_on() const {
          last_service() >= s_.served_since + settings_.lease_ttl;
 }
 
-std::optional<ShardId> Kinship::winner_by_user() const { return successor_of(view_, local_.shard()); }
+std::optional<ShardId> Kinship::winner_by_user() const { return successor_of(local_, local_.shard()); }
 
-std::optional<ShardId> successor_of(const ClusterView& view, const ShardId& shard) {
-  constexpr int longest_chain = 100;  // A faulty peer might publish a circle.
-  std::optional<ShardId> last;
-  for (int i = 0; VSWIM_RULE(heir) && i < longest_chain; ++i) {
-    const auto* text = view.global().value(successor_key(last.value_or(shard)));
-    const auto next = text == nullptr ? std::nullopt : ShardId::parse(*text);
-    if (!next) return last;
-    last = next;
+std::optional<ShardId> successor_of(const LocalNode& local, const ShardId& shard) {
+  if (const auto successor = recorded_successor(local.view, shard)) return successor;
+  for (const auto& [other, kin] : local.lineage.kin_of(shard)) {
+    const auto successor = kin == Kin::ancestor ? recorded_successor(local.view, other) : std::nullopt;
+    if (successor && local.has_live_member(*successor)) return successor;
   }
   return std::nullopt;
 }
@@ -116,7 +136,7 @@ bool Kinship::claims_count(const NodeId& with) const {
   const auto* member = view_.member(with);
   if (member != nullptr && local_.lineage.kin(local_.shard(), member->shard) != Kin::none) return false;
   // A shard that a user has replaced is about to drop its data, including the slots that it has gained while it was cut off.
-  if (member != nullptr && successor_of(view_, member->shard)) return false;
+  if (member != nullptr && successor_of(local_, member->shard)) return false;
   const auto* founding = local_.lineage.founding(local_.shard());
   if (founding == nullptr || founding->by_user || view_.members_of(founding->of).empty()) return true;
   const auto linked = local_.linked_since.find(with);

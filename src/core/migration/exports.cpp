@@ -116,7 +116,7 @@ void Exports::step_fenced(const JobId& id, const ExportRegister& reg, Job& job) 
     return close(id, job);
   }
   // A target that a takeover has replaced never responds. Its successor has either claimed the slots, or has left them here.
-  const auto successor = successor_of(view_, reg.target);
+  const auto successor = successor_of(local_, reg.target);
   const auto* founding = successor ? local_.lineage.founding(*successor) : nullptr;
   if (founding != nullptr && (founding->slots & reg.slots).none() && operations_.may_follow(job.write)) {
     job.fail("the target shard was replaced by a takeover");

@@ -150,7 +150,7 @@ void add_home(const LocalNode& local, Shard& shard) {
   shard.home = is_serving(shard) ? shard.primary()->facts->home : local.home_of(shard.id);
   if (shard.home.empty() && shard.word() != nullptr) shard.home = shard.word()->home;
   for (auto& node : shard.nodes) node.is_remote = regions_differ(node.region, shard.home);
-  const auto successor = successor_of(local.view, shard.id);
+  const auto successor = successor_of(local, shard.id);
   shard.is_replaced = successor && local.has_live_member(*successor);
 }
 

@@ -22,7 +22,8 @@ constexpr std::tuple fields{Field{"of", &Founding::of, id<ShardId>, Rule::requir
                             Field{"user", &Founding::by_user, flag(), Rule::always},
                             Field{"version", &Founding::version, version(), Rule::lenient},
                             Field{"slots", &Founding::slots, slot_list, Rule::lenient},
-                            Field{"enabled", &Founding::is_enabled, flag()}};
+                            Field{"enabled", &Founding::is_enabled, flag()},
+                            Field{"attempt", &Founding::attempt, number(UINT16_MAX), Rule::lenient}};
 }  // namespace founding_record
 
 }  // namespace
@@ -44,6 +45,14 @@ void Lineage::apply(std::string_view key, const std::optional<std::string>& valu
 const Founding* Lineage::founding(const ShardId& shard) const {
   const auto found = foundings_.find(shard);
   return found == foundings_.end() ? nullptr : &found->second;
+}
+
+std::vector<ShardId> Lineage::takeovers_of(const ShardId& shard) const {
+  std::vector<ShardId> shards;
+  for (const auto& [other, begun] : foundings_) {
+    if (begun.by_user && begun.of == shard) shards.push_back(other);
+  }
+  return shards;
 }
 
 bool Lineage::has_heirs(const ShardId& shard) const {

@@ -1,7 +1,7 @@
 // Shards that were founded in place of others, as gossip tells it, and how any two of them are related. Pure.
 //
 //   global   takeover:<new shard>   of=<old shard> offset=<number> since=<Unix ms> primary=<0|1> user=<0|1> [version=<text>]
-//                                   [slots=<ranges>] [enabled=1]
+//                                   [slots=<ranges>] [enabled=1] [attempt=<number>]
 //
 // One that a server founded by itself (swim.serve-without-majority) is a substitute. Substitutes form a tree under the shard
 // that was there first; one that a user founded is in no tree, since it always wins.
@@ -30,6 +30,8 @@ struct Founding {
   // The first entry of the new shard's log gets these, even if the founder restarts before it has written that.
   SlotSet slots{};
   bool is_enabled = false;  // by CLUSTER ENABLE
+  std::uint32_t attempt =
+      0;  // It is above that of each earlier takeover of the same shard that the founder knew of.
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 
@@ -44,6 +46,8 @@ class Lineage {
   // Any register of the global gossip. A text that is not understood counts as absent.
   void apply(std::string_view key, const std::optional<std::string>& value);
   const Founding* founding(const ShardId& shard) const;
+  std::vector<ShardId> takeovers_of(
+      const ShardId& shard) const;  // the shards that users have founded in its place
   bool has_heirs(const ShardId& shard) const;
   bool descends_from(const ShardId& shard, const ShardId& ancestor) const;  // also through a user's takeover
   Kin kin(const ShardId& own, const ShardId& other) const;
