@@ -162,16 +162,48 @@ def test_the_link_is_cut_during_switchovers():
         equal(writer.first_missing(home.primary()), None, "the first lost write")
 
 
-def test_scaling_down_keeps_a_copy_of_each_shard_in_each_region():
+def test_scaling_keeps_a_copy_of_each_shard_in_each_region():
     with TwoRegions(3, 3, {"swim.rebalance": "yes"}).form(shards=3) as cluster:
         cluster.wait_ok()
         scale(cluster[0], "--shards", 3)
         keys = load_keys(cluster.addresses, 100)
-        scale(cluster[0], "--shards", 2)
-        cluster.kill([server for server in cluster if server.call("CONFIG", "GET", "swim.drain")[1] == "yes"])
-        check_served(cluster.running(), keys, 2)
-        for primary, replicas, _ in cluster.shards():
-            equal(sorted(one.config["swim.region"] for one in (primary, *replicas)), ["east", "west"], "the regions of a shard")
+        for shards in (2, 3):
+            scale(cluster[0], "--shards", shards)
+            settles(lambda: check_served(cluster, keys, shards))
+            copies = [sorted(one.host for one in (primary, *replicas)) for primary, replicas, _ in cluster.shards()]
+            equal(copies, [sorted(region[0].host for region in (cluster.east, cluster.west))] * shards, "the copies")
+
+
+def test_the_former_home_is_not_needed_after_a_switchover_to_a_single_server():
+    with TwoRegions(2, 1, {"appendonly": "yes", "appendfsync": "always"}).assemble() as cluster:
+        cluster.wait_homes(cluster.east)
+        confirm = [("SET", "key", "value"), ("WAIT", 1, 1000)]
+        wait_until(lambda: cluster.east.primary().connect().pipeline(confirm) == ["OK", 1], "a confirmed write")
+        move(server := cluster.west[0], "SWITCHOVER")
+        cluster.wait_homes(cluster.west)
+        wait_until(lambda: info(server)["swim_in_sync_replicas"] == "0", "the former home confirms nothing")
+        cluster.cut()
+        server.lose()
+        server.start()
+        equal(wait_until(lambda: server.call("GET", "key"), "the home serves without the link", LIMIT_S), "value", "the key")
+
+
+def test_a_region_is_lost_during_a_full_sync():
+    with TwoRegions(1, 1, {"repl-backlog-size": "16kb", "repl-timeout": 600}).assemble() as cluster:
+        primary, remote = cluster
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: primary.call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        primary.call("CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
+        remote.call("CONFIG", "SET", "masterauth", "wrong")
+        primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+        for _ in range(30):
+            wait_until(lambda: primary.call("SET", "filler", "x" * 50_000), "a write")
+        remote.call("CONFIG", "SET", "masterauth", "")
+        wait_until(lambda: remote.replication()["master_sync_in_progress"] == "1", "the full sync has begun")
+        cluster.cut()
+        move(remote, *PROMOTE)
+        equal(wait_until(lambda: remote.call("GET", "key"), "the old copy is served", LIMIT_S), "value", "the key")
 
 
 def test_promote_reports_what_may_be_lost_and_the_region_fails_back():

@@ -127,7 +127,9 @@ InSyncList Confirmer::next_list(const std::set<NodeId>& wanted) const {
   const auto is_gone = [&](const NodeId& node) { return local_.is_gone(node); };
   const bool is_paused = !s_.term.alone_counts && std::ranges::all_of(wanted, is_gone);
   InSyncList list{is_paused && is_listed(local_) ? log_.in_sync()->value.nodes : wanted, is_paused};
-  std::erase_if(list.nodes, [&](const NodeId& node) { return !view_.is_peer(node); });
+  std::erase_if(list.nodes, [&](const NodeId& node) {
+    return !view_.is_peer(node) || (is_too_far(local_, node) && !wanted.contains(node));
+  });
   list.nodes.insert(local_.self());
   return list;
 }

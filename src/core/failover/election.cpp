@@ -89,12 +89,13 @@ bool Election::another_has_confirmed(Instant since) const {
   });
 }
 
-// A file may be much older than the copy in another region, which the next sync would replace. A user has to choose between them.
-bool Election::another_region_has_more(Instant since) const {
-  return copy_.is_as_loaded() && std::ranges::any_of(local_.reachable_peers(), [&](const NodeId& peer) {
-           const auto* said = uses_.offsets.answer(peer, since);
-           return local_.is_remote(peer) && said != nullptr &&
-                  supersedes(said->version, uses_.eligibility.version());
+// This copy may be much older than the one in another region, which the next sync would replace. A user has to choose then,
+// even if the link fails meanwhile.
+bool Election::another_region_has_more() const {
+  return uses_.eligibility.may_be_outdated() &&
+         std::ranges::any_of(local_.shard_members(), [&](const NodeId& peer) {
+           const auto* said = uses_.offsets.answer(peer, Instant::long_ago());
+           return local_.is_remote(peer) && said != nullptr && supersedes(said->version, copy_.version());
          });
 }
 
@@ -115,7 +116,7 @@ void Election::decide(Instant since) {
       s_.turns < (std::ranges::any_of(others, has_newer_file) ? most_turns_for_file : most_turns)) {
     ++s_.turns;
     s_.phase = Waiting{clock_.in(turn_per_rank * rank)};
-  } else if (another_has_confirmed(since) || another_region_has_more(since) ||
+  } else if (another_has_confirmed(since) || another_region_has_more() ||
              !uses_.proposer.propose(self.node, [this](const auto& done) { on_proposed(done); })) {
     s_.phase = Waiting{clock_.in(retry_delay)};
   } else {
@@ -159,13 +160,16 @@ void Election::step() {
   const Instant since = exchanging->since;
   if (copy_.is_as_loaded() && peer_is_loading_files(local_))
     exchanging->deadline = clock_.in(file_exchange_timeout);
-  const auto has_responded = [&](const NodeId& peer) {
-    const bool is_needless =
-        peer == s_.deposed || (is_too_far_to_take_over(local_, peer) && !copy_.is_as_loaded());
-    return is_needless || uses_.offsets.answer(peer, since) != nullptr;
+  // A replica that was cut off may still take the remote ones for failed.
+  const auto is_awaited = [&](const NodeId& peer) {
+    if (peer == local_.self() || peer == s_.deposed || uses_.offsets.answer(peer, since) != nullptr)
+      return false;
+    const bool is_far = is_too_far_to_take_over(local_, peer);
+    if (is_far && !uses_.eligibility.may_be_outdated()) return false;
+    return (view_.is_alive(peer) && !clock_.due(exchanging->deadline)) ||
+           (is_far && !clock_.due(since + settings_.lease_ttl * 2));
   };
-  if (std::ranges::all_of(local_.reachable_peers(), has_responded) || clock_.due(exchanging->deadline))
-    return decide(since);
+  if (std::ranges::none_of(local_.shard_members(), is_awaited)) return decide(since);
   uses_.offsets.request(since);
 }
 

@@ -44,7 +44,7 @@ class Election : Component {
   void exchange();
   std::vector<Candidate> rivals(Instant since) const;
   bool another_has_confirmed(Instant since) const;
-  bool another_region_has_more(Instant since) const;
+  bool another_region_has_more() const;
   void decide(Instant since);
   void on_proposed(const contract::Completed& done);
 

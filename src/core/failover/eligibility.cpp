@@ -81,6 +81,13 @@ bool Eligibility::awaits_newer_primary() const {
          (primary->offset > engine_.offset || primary->history != engine_.history);
 }
 
+bool Eligibility::may_be_outdated() const {
+  if (settings_.confirming_replicas > 0 && confirmed_.is_in_memory()) return false;
+  const Instant unfed_since = std::min(local_.engine.link_lost_at.value_or(now_), local_.engine.stuck_since);
+  return copy_.grade() != CopyGrade::replicated || supersedes(log_.served(), copy_.version()) ||
+         s_.lost_since > unfed_since + settings_.lease_ttl * 2;
+}
+
 bool Eligibility::copy_counts() const {
   const bool is_alone = is_left_alone(local_);
   if (is_alone && (!engine_.is_replica || !log_.slots().owns_any())) return true;
@@ -131,7 +138,11 @@ bool Eligibility::would_succeed() const {
 
 // A user may rely on a file whose age this node does not know, such as an append-only file that was copied here.
 std::string Eligibility::why_not_force() const {
-  return why_unusable(engine_, copy_.grade() != CopyGrade::none || copy_counts());
+  auto report = engine_;
+  // The server would wait for repl-timeout before it gives up a full sync from a lost primary. Its old keys are still there.
+  const auto* primary = log_.primaryship() ? view_.member(log_.primaryship()->node) : nullptr;
+  report.sync_in_progress &= primary != nullptr && primary->health == contract::Health::ok;
+  return why_unusable(report, copy_.grade() != CopyGrade::none || copy_counts());
 }
 
 // If nothing is left, TAKEOVER lets the shard begin anew with what this node has.

@@ -38,7 +38,8 @@ class Eligibility : Component {
   std::string why_not_force() const;
   std::string why_not_take_over() const;
   std::string why_not_replace_restarted(bool has_copy) const;
-  bool would_succeed() const;  // if the primary were lost now
+  bool would_succeed() const;    // if the primary were lost now
+  bool may_be_outdated() const;  // It may lack more than the last moments of a lost primary.
   bool has_copy() const { return why_copy_does_not_count().empty(); }
   bool has_copy_soon() const {
     return has_copy() || has_usable_file();

@@ -104,6 +104,10 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   for (const auto& [id, member] : view_.members()) {
     if (view_.is_alive(id) && local_.lineage.descends_from(local_.shard(), member.shard)) nodes.insert(id);
   }
+  // What a remote replica has responded still holds if the link fails.
+  for (const auto& [node, response] : s_.responses) {
+    if (view_.is_peer(node) && local_.is_remote(node)) nodes.insert(node);
+  }
   nodes.erase(local_.self());
   return {nodes.begin(), nodes.end()};
 }

@@ -8,6 +8,7 @@
 #include "core/registers/metadata.hpp"
 #include "core/status/advice.hpp"
 #include "core/status/module_warnings.hpp"
+#include "core/status/waiting.hpp"
 
 namespace vswim::core::status {
 
@@ -39,6 +40,20 @@ std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& s
           at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
 }
 
+// A home that has learned of a newer copy keeps waiting when the link fails.
+std::optional<Advice> advice_on_silent_copy(const Cluster& cluster, const Shard& shard) {
+  const auto silent =
+      std::ranges::find_if(shard.nodes, [](const Node& node) { return node.is_remote && !node.facts; });
+  const Node* survivor = best_survivor(shard, true);
+  if (silent == shard.nodes.end() || survivor == nullptr || !survivor->facts->awaits.empty())
+    return std::nullopt;
+  return Advice{shard_name(cluster, shard) + " is down, and its copy in region " + silent->region +
+                    " cannot be reached and may be newer",
+                "start its servers that are down, restore the link, and look again in 10 s; to continue "
+                "without any newer copy: " +
+                    at(*survivor, "CLUSTER FAILOVER FORCE")};
+}
+
 std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& shard) {
   const Node* copy = best_remote_copy(shard);
   const auto has_as_much = [&](const Node& node) {
@@ -48,7 +63,7 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
     const Age age = compare(node.facts->version, copy->facts->version);
     return age == Age::equal || age == Age::newer;
   };
-  if (copy == nullptr) return std::nullopt;
+  if (copy == nullptr) return advice_on_silent_copy(cluster, shard);
   const Node* restarted = shard.has_primary && shard.primary()->facts ? shard.primary() : nullptr;
   if (restarted != nullptr ? has_as_much(*restarted) : std::ranges::any_of(shard.nodes, has_as_much))
     return std::nullopt;
@@ -102,8 +117,8 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
   if (!cluster.asked) return std::nullopt;
   if (finding.cause == Cause::cut_off) {
     for (const auto& shard : cluster.shards) {
-      if (shard.slots.all()) continue;  // It has a finding of its own.
-      if (auto advice = advice_on_lost_home(cluster, shard)) return advice;
+      if (const auto advice = advice_on_lost_home(cluster, shard))
+        return Advice{"this server is cut off from region " + shard.home, advice->remedy};
     }
   }
   const auto is_elsewhere = [&](const Shard& other) {
@@ -154,7 +169,7 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);
     const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
-    if (std::ranges::none_of(shard.nodes, stays_at_home) &&
+    if (is_serving(shard) && std::ranges::none_of(shard.nodes, stays_at_home) &&
         std::ranges::any_of(shard.nodes, [](const Node& node) { return !node.draining; }))
       warnings.push_back("draining does not move the home of " + shard_name(cluster, shard) +
                          "; add servers in " + shard.home +

@@ -19,12 +19,14 @@ bool can_be_handed_to(const Node& node, const std::string& region) {
          node.facts->refusal.empty();
 }
 
-// Only replicas at home confirm writes.
+// Only replicas at home confirm writes, but all of them count for min-replicas-to-write.
 bool would_refuse_writes(const Shard& shard, const Node& successor) {
   const auto confirms = [&](const Node& node) {
     return &node != &successor && node.region == successor.region && node.facts && !node.no_failover;
   };
-  return std::cmp_less(std::ranges::count_if(shard.nodes, confirms), successor.facts->confirming_replicas);
+  const auto follows = [&](const Node& node) { return &node != &successor && node.facts; };
+  return std::cmp_less(std::ranges::count_if(shard.nodes, confirms), successor.facts->confirming_replicas) ||
+         std::cmp_less(std::ranges::count_if(shard.nodes, follows), successor.facts->replicas_needed);
 }
 
 // The coordinator takes over its own shard, because a server that gets a new primary ends the waits of its clients.
@@ -132,7 +134,8 @@ RegionPlan plan_move(const Cluster& cluster, const RegionMove& move) {
     }
     const bool lacks_replicas = would_refuse_writes(shard, *successor);
     if (lacks_replicas && !move.may_take_over) {
-      plan.obstacles.push_back(name + " has too few replicas in " + move.to + " for swim.min-sync-replicas");
+      plan.obstacles.push_back(name + " has too few replicas in " + move.to +
+                               " for swim.min-sync-replicas or min-replicas-to-write");
       continue;
     }
     const auto age_ms = successor->facts->age_ms;
@@ -144,7 +147,8 @@ RegionPlan plan_move(const Cluster& cluster, const RegionMove& move) {
         {shard.id, successor->id, {}, joined(std::array{name, "moves to " + successor->address, how}, " ")});
     if (lacks_replicas)
       plan.changes.back().description +=
-          ", and refuses writes until you add a replica or lower swim.min-sync-replicas";
+          ", and refuses writes until you add a replica or lower swim.min-sync-replicas and "
+          "min-replicas-to-write";
     if (!takes_over) continue;
     copies.emplace_back(&shard, &*successor->facts);
     plan.age_ms = plan.age_ms && age_ms != 0 ? std::optional(std::max(*plan.age_ms, age_ms)) : std::nullopt;

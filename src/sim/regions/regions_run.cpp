@@ -56,6 +56,7 @@ class RegionsRun {
   bool is_chaotic() const { return settings_.seed % 4 == 0; }
   // An import gives up waiting for a replica after 10 s. These seeds have a delay and a bound beyond that.
   bool has_long_delays() const { return settings_.seed % 8 == 5; }
+  bool has_double_faults() const { return settings_.seed % 8 == 6; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
   ClusterSettings draw_world() {
@@ -107,10 +108,13 @@ class RegionsRun {
   }
 
   void run_single_events() {
-    constexpr std::array events{&RegionsRun::lose_primary,     &RegionsRun::cut_link,
-                                &RegionsRun::move_slot_unseen, &RegionsRun::move_slot_unseen,
-                                &RegionsRun::switch_over,      &RegionsRun::restart_home,
-                                &RegionsRun::promote,          &RegionsRun::interrupt_switchover};
+    std::vector events{&RegionsRun::lose_primary,     &RegionsRun::cut_link,
+                       &RegionsRun::move_slot_unseen, &RegionsRun::move_slot_unseen,
+                       &RegionsRun::switch_over,      &RegionsRun::restart_home,
+                       &RegionsRun::promote,          &RegionsRun::interrupt_switchover};
+    if (has_double_faults())
+      events.insert(events.end(), {&RegionsRun::outdate_home, &RegionsRun::repeat_promotion,
+                                   &RegionsRun::outdate_home, &RegionsRun::repeat_promotion});
     for (const auto end = cluster_.now() + settings_.safety;
          cluster_.now() < end && cluster_.oracle().violations.empty();) {
       began_ = cluster_.now();
@@ -216,21 +220,74 @@ class RegionsRun {
     settle("an interrupted switchover");
   }
 
-  // The servers of a shard's home come back with older files. If the shard then waits, its operator chooses the remote copy.
+  // If the shard waits, its operator chooses the remote copy.
+  void recover_home(const ShardId& shard, Region home) {
+    if (cluster_.wait_until([&] { return cluster_.primary_of(shard).has_value(); }, seconds(8))) {
+      if (region_of(*cluster_.primary_of(shard)) != home)
+        violate("I36", "a failover has left the home region");
+      return;
+    }
+    if (has_double_faults()) {
+      cluster_.split(sides_[0], sides_[1]);
+      cluster_.run_for(up_to(seconds(15)));
+      cluster_.heal();
+      cluster_.run_for(seconds(5));
+    }
+    cluster_.call(any_of(members(shard, 1 - home)), {"FAILOVER", "FORCE"});
+  }
+
+  // The primary fails after only its remote replicas have received its writes for a while.
+  void outdate_home(NodeIndex primary) {
+    const ShardId shard = cluster_.shard_of(primary);
+    for (const auto replica : members(shard, region_of(primary)))
+      cluster_.network().delay_replication(primary, replica, cluster_.now() + seconds(12));
+    cluster_.run_for(seconds(7));
+    const WorldTime replicated = cluster_.now();
+    cluster_.run_for(seconds(1));
+    cluster_.crash(primary);
+    recover_home(shard, region_of(primary));
+    cluster_.run_for(seconds(2));
+    if (settle("an outdated home")) ledger_.expect_writes(began_, replicated, "an outdated home");
+  }
+
+  // The first successor crashes before it serves, and returns after another one has been promoted.
+  void repeat_promotion(NodeIndex primary) {
+    const Region lost = region_of(primary);
+    const ShardId shard = cluster_.shard_of(primary);
+    const auto copies = members(shard, 1 - lost);
+    const std::vector<std::string> command{"REGION", "PROMOTE", "FROM", region_names[lost]};
+    const auto has_left = [&](NodeIndex node) { return cluster_.shard_of(node) != shard; };
+    ledger_.checks_reads = false;
+    for (const auto node : sides_[lost]) cluster_.crash(node);
+    cluster_.call(any_of(copies), command);
+    if (!cluster_.wait_until([&] { return std::ranges::any_of(copies, has_left); }, seconds(8)))
+      return violate("liveness", "no replica is promoted");
+    const NodeIndex first = *std::ranges::find_if(copies, has_left),
+                    other = *std::ranges::find_if_not(copies, has_left);
+    cluster_.run_for(up_to(milliseconds(600)));
+    cluster_.crash(first);
+    cluster_.run_for(seconds(10));
+    const WorldTime repeated = cluster_.now();
+    cluster_.call(other, command);
+    cluster_.run_for(seconds(8));
+    cluster_.restart(first);
+    cluster_.run_for(seconds(5));
+    const WorldTime returned = cluster_.now();
+    if (settle("a repeated promotion")) ledger_.expect_writes(repeated, returned, "a repeated promotion");
+    ledger_.checks_reads = true;
+  }
+
+  // The servers of a shard's home come back with older files.
   void restart_home(NodeIndex primary) {
     const ShardId shard = cluster_.shard_of(primary);
-    const auto home = members(shard, region_of(primary)), away = members(shard, 1 - region_of(primary));
+    const auto home = members(shard, region_of(primary));
     const WorldTime crashed = cluster_.now();
     for (const auto node : home) cluster_.crash(node);
     cluster_.run_for(milliseconds(100) + up_to(seconds(2)));
     StartOptions older;
     older.exact_data = false;
     for (const auto node : home) cluster_.restart(node, older);
-    if (!cluster_.wait_until([&] { return cluster_.primary_of(shard).has_value(); }, seconds(8))) {
-      cluster_.call(any_of(away), {"FAILOVER", "FORCE"});
-    } else if (region_of(*cluster_.primary_of(shard)) != region_of(primary)) {
-      violate("I36", "a failover has left the home region");
-    }
+    recover_home(shard, region_of(primary));
     if (settle("a restart of the home")) ledger_.expect_writes(began_, crashed, "a restart of the home");
   }
 
