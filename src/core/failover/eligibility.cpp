@@ -83,6 +83,7 @@ bool Eligibility::awaits_newer_primary() const {
 
 bool Eligibility::may_be_outdated() const {
   if (settings_.confirming_replicas > 0 && confirmed_.is_in_memory()) return false;
+  if (!VSWIM_RULE(region_outdated)) return copy_.is_as_loaded();
   const Instant unfed_since = std::min(local_.engine.link_lost_at.value_or(now_), local_.engine.stuck_since);
   return copy_.grade() != CopyGrade::replicated || supersedes(log_.served(), copy_.version()) ||
          s_.lost_since > unfed_since + settings_.lease_ttl * 2;

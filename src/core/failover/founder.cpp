@@ -73,7 +73,8 @@ void Founder::name_first_primary() {
   if (!uses_.restart.may_propose()) return;
   contract::Batch inherited;
   if (const auto* founding = local_.lineage.founding(local_.shard())) {
-    if (const auto winner = repeated_takeover(local_, *founding); winner && founding->by_user) {
+    if (const auto winner = repeated_takeover(local_, *founding);
+        winner && founding->by_user && VSWIM_RULE(takeover_repeated)) {
       operations_.save_gossip({local_.gossip_write(successor_key(local_.shard()), winner->hex())});
       return uses_.restart.delay_proposals(settings_.lease_ttl);
     }

@@ -118,7 +118,8 @@ std::optional<ShardId> successor_of(const LocalNode& local, const ShardId& shard
   if (const auto successor = recorded_successor(local.view, shard)) return successor;
   for (const auto& [other, kin] : local.lineage.kin_of(shard)) {
     const auto successor = kin == Kin::ancestor ? recorded_successor(local.view, other) : std::nullopt;
-    if (successor && local.has_live_member(*successor)) return successor;
+    if (successor && local.has_live_member(*successor) && VSWIM_RULE(takeover_beats_substitute))
+      return successor;
   }
   return std::nullopt;
 }

@@ -106,7 +106,7 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   }
   // What a remote replica has responded still holds if the link fails.
   for (const auto& [node, response] : s_.responses) {
-    if (view_.is_peer(node) && local_.is_remote(node)) nodes.insert(node);
+    if (view_.is_peer(node) && local_.is_remote(node) && VSWIM_RULE(region_restart_waits)) nodes.insert(node);
   }
   nodes.erase(local_.self());
   return {nodes.begin(), nodes.end()};
