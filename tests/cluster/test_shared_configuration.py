@@ -6,6 +6,7 @@ import itertools
 import json
 import shutil
 import signal
+import time
 
 import pytest
 
@@ -484,7 +485,8 @@ def test_the_status_of_a_standby_compares_users():
 
 
 @pytest.mark.also_on("8.0")
-def test_a_replica_that_thaws_answers_no_read_of_a_deleted_user():
+@pytest.mark.parametrize("has_lease", [True, False])
+def test_a_replica_that_thaws_answers_no_read_of_a_deleted_user(has_lease):
     data = DataSet(3, 0, config=SECRET).start()
     primary, (replica, _) = data.primary(), data.replicas()
     primary.call("SET", "key", "value")
@@ -492,7 +494,16 @@ def test_a_replica_that_thaws_answers_no_read_of_a_deleted_user():
     change(primary, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
     deleted, other = replica.connect(), replica.connect()
     deleted.call("AUTH", "app", "secret")
+    peers = [] if has_lease else [server for server in data.servers if server is not replica]
+    for server in peers:
+        server.stop()
+    if peers:
+        wait_until(lambda: replica.fields("SWIM.CLUSTER", "INFO")["swim_lease_ms"] == "0", "the lease has ended")
+        wait_until(lambda: other.call("GET", "key"), "the replica has given up asking the others")
     replica.stop()
+    for server in peers:
+        server.cont()
+    time.sleep(1.5)  # The freeze outlasts a lease.
     wait_until(lambda: primary.call("SWIM.ALL", "ACL", "DELUSER", "app"), "the user is deleted")
     for client in deleted, other:
         client.send(["GET", "key"])

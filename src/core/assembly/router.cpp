@@ -32,8 +32,9 @@ bool Router::update_flags() {
   bool has_changed = false;
   const auto set = [&](bool& flag, bool value) { has_changed |= std::exchange(flag, value) != value; };
   set(table.awaits_cutover, parts_.cutover.following.awaits_slots());
+  has_changed |= table.holds_all_commands(now_) && !table.awaits_configuration;
   set(table.awaits_configuration, parts_.shared.reconciler.holds_clients());
-  set(table.awaits_configuration_at_lapse, parts_.shared.reconciler.will_hold_clients_at_lapse());
+  table.awaits_configuration_from = parts_.shared.reconciler.holds_clients_from();
   set(table.lacks_data, local_.lacks_data() && !engine_.loading);
   set(table.writes_held,
       VSWIM_RULE(hold_writes) && (changes.hand_over.holds_writes() || local_.holds_writes_to_stop()));

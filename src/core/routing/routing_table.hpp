@@ -76,10 +76,10 @@ struct RoutingTable {
   bool awaits_cutover = false;  // Its slots are still served by a source cluster.
   bool awaits_configuration =
       false;  // Its users may be out of date, so commands wait (shared/reconciler.hpp).
-  // The same holds from the end of the lease. After a freeze, commands come before Core has noticed that.
-  bool awaits_configuration_at_lapse = false;
+  // The same holds from this time on, unless there is a lease. After a freeze, commands come before Core has noticed it.
+  Instant awaits_configuration_from = Instant::never();
   bool holds_all_commands(Instant now) const {
-    return awaits_configuration || (awaits_configuration_at_lapse && now >= lease_until);
+    return awaits_configuration || (now >= awaits_configuration_from && now >= lease_until);
   }
   bool admits_replicas =
       false;  // This primary cannot save, and answers PING all the same so that a replica can connect.

@@ -114,7 +114,9 @@ void Reconciler::step() {
   constexpr Duration long_absence = seconds(5);
   if (!store_.is_enabled() || view_.members().empty()) return;
   const bool has_returned = local_.leased() && std::exchange(leased_at_, now_) < now_ - long_absence;
-  if (std::exchange(lapses_, local_.lease.lapses) != local_.lease.lapses && is_in_use() &&
+  const bool was_frozen =
+      table_.awaits_configuration_from != Instant::long_ago() && now_ >= table_.awaits_configuration_from;
+  if ((std::exchange(lapses_, local_.lease.lapses) != local_.lease.lapses || was_frozen) && is_in_use() &&
       VSWIM_RULE(shared_lapse)) {
     const bool holds_primary = s_.is_catching_up && s_.holds_primary;
     catch_up();

@@ -23,8 +23,10 @@ class Reconciler : Component {
   bool holds_clients() const {
     return s_.is_catching_up && is_in_use() && !local_.alone() && (s_.holds_primary || is_running_replica());
   }
-  bool will_hold_clients_at_lapse() const {
-    return store_.is_enabled() && is_in_use() && local_.leased() && is_running_replica();
+  // A replica that has no lease to lose notices a freeze by the time between its steps.
+  Instant holds_clients_from() const {
+    if (!store_.is_enabled() || !is_in_use() || !is_running_replica()) return Instant::never();
+    return local_.leased() ? Instant::long_ago() : now_ + settings_.lease_ttl;
   }
   // This node has managed entries, and has not compared them with a majority of the members since it came back.
   bool is_unconfirmed() const {
