@@ -148,6 +148,11 @@ void Provider::State::on_join_request(Instant now, const Address& peer, const wi
   if (asker_stays && !alone()) {
     answer.reason = "that node is in another cluster of several nodes: two clusters cannot be merged";
     refused_inviter = peer;
+  } else if (!asker_stays && alone() && own_seat() != nullptr &&
+             own_seat()->configuration().voters.size() > 1) {
+    // Forgotten servers that find each other would regain the quorum of a shard that may have been replaced.
+    answer.reason =
+        "that node was forgotten by its cluster: send CLUSTER MEET or CLUSTER RESET to that node itself";
   } else if (reset || leaving ||
              (i_join && (join->write != 0 || (record.node > joiner && may_cross(*join, peer))))) {
     answer.reason = "busy";

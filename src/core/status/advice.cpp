@@ -208,7 +208,10 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
       return "it waits for a forgotten server, which may have had confirmed writes; to serve without them: " +
              command_of(*waiting);
     if (waiting->awaited.empty())
-      return std::string("look again in 10 s; if nothing has changed, its ") +
+      return std::string(
+                 "if this server's log says that the cluster has forgotten it, use the remaining servers "
+                 "instead; "
+                 "otherwise look again in 10 s; if nothing has changed, its ") +
              (waiting->two_primaries ? "voters have" : "primary has") +
              " been forgotten: " + command_of(*waiting);
     std::vector<const Node*> awaited;
