@@ -70,6 +70,9 @@ std::string why_copies_are_missing(const Cluster& cluster, std::size_t wanted_re
     const auto replicas = std::span(shard.nodes).subspan(1);
     if ((wanted_replicas > 0 || !replicas.empty()) && std::ranges::none_of(replicas, is_in_sync))
       return shard.primary()->address + " has the only copy of " + shard_name(cluster, shard);
+    const auto is_copy_at_home = [](const Node& node) { return !node.is_remote && is_in_sync(node); };
+    if (!std::ranges::all_of(replicas, &Node::is_remote) && std::ranges::none_of(replicas, is_copy_at_home))
+      return "no replica of " + shard_name(cluster, shard) + " is in sync in its home region";
   }
   return "";
 }

@@ -21,9 +21,12 @@ exit code: 0  the rollout may begin
 
 
 def objection_to_rollout(shard: Shard) -> str:
+    # Remote replicas cannot take over, so they count only if the home has no replica at all.
+    at_home = [server for server in shard.servers if server.region == shard.servers[0].region]
+    servers = at_home if len(at_home) > 1 else shard.servers
     # If the shard is down, nobody serves or is in sync, and any server with keys counts.
-    copies = [server for server in shard.servers if server.has_copy] or [server for server in shard.servers if server.keys]
-    replaced_last = min(shard.servers, key=natural_order)
+    copies = [server for server in servers if server.has_copy] or [server for server in servers if server.keys]
+    replaced_last = min(servers, key=natural_order)
     if not shard.slots or len(copies) != 1:
         return ""
     holder, other = (server.hostname.partition(".")[0] or server.address for server in (copies[0], replaced_last))
