@@ -52,8 +52,17 @@ std::vector<SlotMove> plan_moves_at_home(const LocalNode& local, std::vector<Sha
   return plan_slot_moves(sharers, leavers, slot_count - elsewhere.count());
 }
 
+std::size_t regions_with_copies(const LocalNode& local, const ShardId& shard) {
+  std::set<std::string_view> regions;
+  for (const auto& node : local.view.members_of(shard)) {
+    if (!local.is_draining(node) && !local.region_of(node).empty()) regions.insert(local.region_of(node));
+  }
+  return regions.size();
+}
+
 bool has_all_copies(const LocalNode& local, const PlacedShard& shard) {
   return shard.members.size() > replicas_per_shard(local) &&
+         regions_with_copies(local, shard.shard) >= regions_with_copies(local, local.shard()) &&
          std::ranges::all_of(shard.members, &PlacedServer::has_data);
 }
 
@@ -119,7 +128,9 @@ bool Rebalance::give_all_away() {
     return false;
   if (is_giving()) return true;
   const auto own = log_.slots().owned();
-  if (own.none() || !may_dissolve_shard(local_)) return false;
+  const auto is_remote = [&](const NodeId& node) { return local_.is_remote(node); };
+  if (own.none() || !may_dissolve_shard(local_) || std::ranges::any_of(local_.reachable_peers(), is_remote))
+    return false;
   if (s_.emptying && s_.emptying->slots_before == own.count()) {
     s_.emptying->has_given_up = true;
     out_.warn("shutdown: nobody has taken slots " + slots_text(own) +
