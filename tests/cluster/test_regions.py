@@ -1,9 +1,12 @@
 #!/usr/bin/python3
 """What docs/regions.md promises, in two regions that are 80 ms apart. bench/regions.py measures the times."""
+import os
+import subprocess
 import time
 
 import pytest
 
+from backups import TOOL
 from expect import check_error
 from harness import Cluster, check, equal, load_keys, main, settles, wait_until
 from numbered_writes import AgeReader, NumberedWriter
@@ -126,7 +129,7 @@ def test_a_switchover_there_and_back_needs_no_full_sync_and_loses_nothing():
                 reply = move(home[0], *words)
                 check("may be lost" not in reply, reply)
                 cluster.wait_homes(home)
-                equal(move(home[1], *words), f"No shard is left to move to {home.name}.", "the repeated command")
+                equal(move(home[1], *words).splitlines()[0], f"No shard is left to move to {home.name}.", "the repeated command")
                 reader.wait_for_answers()
             writer.wait_for_writes()
         equal(writer.first_missing(west.primary()), None, "the first lost write")
@@ -141,6 +144,17 @@ def test_a_switchover_is_undone_at_once():
             reply = move(home[0], "SWITCHOVER")
             check(f"moves to {home[0].host}" in reply, reply)
             home.primary()
+
+
+def test_a_switchover_does_not_depose_a_busy_primary():
+    with TwoRegions(1, 1, {"busy-reply-threshold": 100, "swim.core-stall-limit-ms": 60_000}).assemble() as cluster:
+        primary, remote = cluster
+        cluster.wait_homes(cluster.east)
+        (client := primary.connect()).send(["EVAL", "while true do end", 0])
+        wait_until(lambda: str(primary.ask("PING")).startswith("BUSY"), "the script runs")
+        check_error(ask_patiently(remote, "SWIM.REGION", "SWITCHOVER"), ("PARTIAL", "ERR nothing was changed"))
+        equal(remote.role(), "slave", "the role of the remote replica")
+        client.close()
 
 
 def test_the_link_is_cut_during_switchovers():
@@ -172,6 +186,56 @@ def test_scaling_keeps_a_copy_of_each_shard_in_each_region():
             settles(lambda: check_served(cluster, keys, shards))
             copies = [sorted(one.host for one in (primary, *replicas)) for primary, replicas, _ in cluster.shards()]
             equal(copies, [sorted(region[0].host for region in (cluster.east, cluster.west))] * shards, "the copies")
+        for server in cluster:
+            server.call("CONFIG", "SET", "swim.shards", 1)
+        (primary := cluster.east.primary()).terminate()
+        primary.wait_exit(LIMIT_S)
+        check("Before this server ends, slots" not in primary.log(), "a shutdown has dissolved a shard with a remote replica")
+
+
+def test_a_new_shard_waits_for_its_remote_replica():
+    with TwoRegions(3, 2, {"swim.rebalance": "yes", "swim.shards": 1, "swim.replicas": 1}) as cluster:
+        east, west = cluster.east, cluster.west
+        for server in cluster:
+            server.config["swim.seeds"] = address_text(east[0])
+        cluster.wait_ok([east[0].start(), west[0].start()])
+        scale(east[0], "--shards", 1)
+        move(east[0], "SWITCHOVER")
+        for server in east[1:]:
+            server.start()
+        wait_until(lambda: east.replica().replication()["master_link_status"] == "up", "the new shard has a replica", LIMIT_S)
+        east[0].runs_longer_than(8, "it has had the time to give slots")
+        equal(info(east[0])["cluster_size"], "1", "the shards with slots")
+        west[1].start()
+        wait_until(lambda: info(east[0])["cluster_size"] == "2", "the new shard has slots", 2 * LIMIT_S)
+
+
+def test_a_remote_copy_does_not_let_a_rollout_stop_the_last_one_at_home():
+    with TwoRegions(2, 1).assemble() as cluster:
+        cluster.wait_homes(cluster.east)
+        primary, replica, remote = cluster
+        for server, name in ((replica, "db-0"), (primary, "db-1")):
+            server.call("CONFIG", "SET", "cluster-announce-hostname", name)
+            wait_until(lambda: name in primary.call("SWIM.STATUS", "JSON"), "the name is known")
+        replica.lose()
+        wait_until(lambda: "in its home region" in str(remote.ask("SWIM.READY", "STRICT")), "the rollout waits", LIMIT_S)
+        command = [TOOL, "check-rollout", address_text(primary)]
+        wait_until(lambda: b"db-1 has the only copy" in subprocess.run(command, capture_output=True).stdout, "the tool objects")
+
+
+def test_promote_waits_for_a_copy_that_is_being_loaded():
+    with TwoRegions(1, 2).assemble() as cluster:
+        primary, ready, loading = cluster
+        cluster.wait_homes(cluster.east)
+        for number in range(200):
+            wait_until(lambda: primary.call("SET", number, os.urandom(1000).hex()), "a write")
+        cluster.wait_replicated()
+        loading.call("SAVE")
+        cluster.kill([primary, loading])
+        loading.config |= {"key-load-delay": 100_000, "loading-process-events-interval-bytes": 1024}
+        loading.start(wait=False)
+        wait_for_status(ready, "loads its data")
+        check_refusal(ready, PROMOTE, "is still loading")
 
 
 def test_the_former_home_is_not_needed_after_a_switchover_to_a_single_server():
@@ -186,6 +250,7 @@ def test_the_former_home_is_not_needed_after_a_switchover_to_a_single_server():
         server.lose()
         server.start()
         equal(wait_until(lambda: server.call("GET", "key"), "the home serves without the link", LIMIT_S), "value", "the key")
+        check("run CLUSTER FORGET" in move(server, *PROMOTE), "the reply does not warn of an unseen promotion")
 
 
 def test_a_region_is_lost_during_a_full_sync():
@@ -275,6 +340,42 @@ def test_a_home_that_restarts_with_older_data_waits():
         cluster.wait_homes(cluster.west)
         move(east[0], "SWITCHOVER")
         equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "new", "the value")
+
+
+def test_an_old_file_neither_substitutes_nor_undoes_a_deletion():
+    with TwoRegions(3, 1, {"save": '""'}).assemble() as cluster:
+        east, (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        for command in (("SET", "key", "value"), ("DEL", "key")):
+            cluster.save()
+            wait_until(lambda: east.primary().call(*command), "a write")
+            cluster.wait_replicated()
+        primary = east.primary()
+        cluster.kill(east)
+        primary.config["swim.serve-without-majority"] = "yes"
+        primary.start().runs_longer_than(14, "it has had the time to become a substitute")
+        for server in set(east) - {primary}:
+            server.start()
+        wait_until(lambda: "another region has newer data" in primary.log(), "the primary stays down", LIMIT_S)
+        equal(remote.call("DBSIZE"), 0, "the keys of the remote replica")
+
+
+def test_forgotten_servers_do_not_form_their_shard_again():
+    with TwoRegions(2, 2).assemble() as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        replica, primary = east.replica(), east.primary()
+        nodes = [server.id() for server in east]
+        cluster.kill(east)
+        move(west[0], *PROMOTE)
+        cluster.wait_homes(west)
+        for node in nodes:
+            wait_until(lambda: ask_patiently(west[0], "CLUSTER", "FORGET", node) == "OK", "FORGET is accepted", LIMIT_S)
+        wait_until(lambda: len(west[1].nodes()) == 2, "both servers have forgotten east")
+        for server in east:
+            server.start()
+            wait_until(lambda: "has forgotten this node" in server.log(), f"{server} learns of it", LIMIT_S)
+        wait_until(lambda: "was forgotten" in str(ask_patiently(primary, "CLUSTER", "MEET", *replica.address)), "a refusal")
 
 
 def test_a_home_that_has_resumed_empty_stops_when_it_finds_a_remote_copy():

@@ -96,6 +96,7 @@ void ManualFailover::on_message(const NodeId& from, const PromotionRequest& requ
 // a primary, so the request goes on to a replica that has more.
 void ManualFailover::on_busy_primary(const NodeId& primary) {
   if (!is_awaiting_offer() || attempt_->primary != primary) return;
+  if (regions_differ(settings_.region, local_.region_of(primary))) return;  // A switchover must lose nothing.
   auto ahead = local_.reachable_peers();
   std::erase_if(ahead,
                 [&](const NodeId& node) { return node == primary || !is_ahead(local_, node, primary); });

@@ -125,7 +125,9 @@ RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& pe
   for (const auto& peer : peers) {
     if (is_silent(peer)) continue;
     view.answers.push_back(s_.responses.at(peer));
-    view.remote_has_more |= local_.is_remote(peer) && !is_known_empty(peer) && !has_everything(local_);
+    const bool may_have_deletions = view.answers.back().has_copy && has.keys > 0;
+    view.remote_has_more |=
+        local_.is_remote(peer) && (!is_known_empty(peer) || may_have_deletions) && !has_everything(local_);
     // A replica that has promised to stand and has not by now is prevented from it. An empty primary waits for it all the same,
     // and every primary waits for one that has the confirmed writes.
     const auto promise = asking.promised.find(peer);

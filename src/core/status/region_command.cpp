@@ -49,6 +49,18 @@ std::string possible_loss(const RegionPlan& plan, const RegionMove& move, std::i
          "Until then, reads in either region may be older than swim.replica-max-age-ms allows.\n";
 }
 
+// Servers that were down or cut off cannot know that they have been replaced.
+std::string unseen_promotion(const Cluster& cluster, const RegionMove& move) {
+  const auto is_lost = [&](const Node& node) { return node.region == move.from && !node.facts; };
+  const auto has_lost_replica = [&](const Shard& shard) {
+    return shard.slots.any() && std::ranges::any_of(shard.nodes, is_lost);
+  };
+  if (!move.may_take_over || std::ranges::none_of(cluster.shards, has_lost_replica)) return "";
+  return "If you had promoted region " + move.from +
+         " before it was lost, run CLUSTER FORGET here for each of its servers. "
+         "Otherwise they take over when they return, and the writes made here are discarded.\n";
+}
+
 // The others have told their age when they were asked, and this server only after it had waited for the silent ones.
 Cluster with_own_age_reduced(Cluster cluster, const NodeId& self, Duration waited) {
   for (auto& shard : cluster.shards) {
@@ -135,7 +147,8 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
     return finish(
         Reply::error("ERR there is no region " + move.from + "; the regions are " + joined(regions, ", ")));
   if (plan.changes.empty())
-    return finish(text_reply("No shard is left to move to " + move.to + ".\n", client.is_plain));
+    return finish(text_reply(
+        "No shard is left to move to " + move.to + ".\n" + unseen_promotion(cluster, move), client.is_plain));
   for (const auto& change : plan.changes) result += change.description + ".\n";
   for (const auto& obstacle : plan.obstacles) result += obstacle + ", and is left out.\n";
   // A server that gets a new primary ends the waits of its clients, so the reply cannot wait for that.

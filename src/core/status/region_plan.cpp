@@ -93,7 +93,7 @@ bool is_to_move(const Cluster& cluster, const Shard& shard, const RegionMove& mo
 }
 
 // The copies in several regions are rarely equal, so a lead of less than a second does not count.
-const Node* newer_copy_elsewhere(const Shard& shard, const Node& successor) {
+std::string newer_copy(const Shard& shard, const Node& successor) {
   constexpr std::uint64_t tolerance_ms = 1'000;
   const Facts& chosen = *successor.facts;
   const auto found = std::ranges::find_if(shard.nodes, [&](const Node& node) {
@@ -101,7 +101,12 @@ const Node* newer_copy_elsewhere(const Shard& shard, const Node& successor) {
       return false;
     return chosen.age_ms == 0 || node.facts->age_ms + tolerance_ms < chosen.age_ms;
   });
-  return found == shard.nodes.end() ? nullptr : &*found;
+  if (found != shard.nodes.end()) return "has a newer copy on " + found->address + " in " + found->region;
+  const auto loading =
+      std::ranges::find_if(shard.nodes, [](const Node& node) { return node.facts && node.facts->loading; });
+  return loading == shard.nodes.end()
+             ? ""
+             : "may have a newer copy that " + loading->address + " is still loading";
 }
 
 std::string why_no_move(const Shard& shard, const RegionMove& move) {
@@ -126,10 +131,9 @@ RegionPlan plan_move(const Cluster& cluster, const RegionMove& move) {
       plan.obstacles.push_back(name + " " + why_no_move(shard, move));
       continue;
     }
-    if (const Node* newer =
-            takes_over && !move.is_forced ? newer_copy_elsewhere(shard, *successor) : nullptr) {
-      plan.obstacles.push_back(name + " has a newer copy on " + newer->address + " in " + newer->region +
-                               ", which FORCE would discard");
+    if (const auto newer = takes_over && !move.is_forced ? newer_copy(shard, *successor) : "";
+        !newer.empty()) {
+      plan.obstacles.push_back(joined(std::array{name, newer}, " ") + ", which FORCE would discard");
       continue;
     }
     const bool lacks_replicas = would_refuse_writes(shard, *successor);
