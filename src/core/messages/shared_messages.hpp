@@ -9,10 +9,14 @@
 namespace vswim::core::shared {
 
 // ---- reconciliation ----
-struct Probe {};
+struct Probe {
+  std::uint64_t round =
+      0;  // The response repeats it, so that one from before a freeze is not taken for current.
+};
 struct Head {  // answers a Probe
   Digest digest = 0;
   Version promised;
+  std::uint64_t round = 0;
 };
 struct Fetch {
   std::set<Version> known;

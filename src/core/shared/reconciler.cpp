@@ -7,6 +7,7 @@ namespace vswim::core::shared {
 void Reconciler::catch_up() {
   if (!store_.is_enabled()) return;
   s_ = {};
+  ++round_;
   s_.began = now_;
   s_.is_catching_up = VSWIM_RULE(shared_catch_up);
   read_gossip();
@@ -16,11 +17,15 @@ void Reconciler::fetch_from(const NodeId& node, Digest digest) {
   if (node != local_.self() && !store_.includes(digest)) sources_[node] = digest;
 }
 
-void Reconciler::on_message(const NodeId& from, const Probe&) { out_.send(from, store_.head()); }
+void Reconciler::on_message(const NodeId& from, const Probe& request) {
+  Head response = store_.head();
+  response.round = request.round;
+  out_.send(from, response);
+}
 
 // A node that has lost its disk has lost its promises too, and takes over those of the others.
 void Reconciler::on_message(const NodeId& from, const Head& response) {
-  if (s_.is_confirmed) return;
+  if (s_.is_confirmed || response.round != round_) return;
   s_.heads[from] = response.digest;
   store_.promise(response.promised);
   fetch_from(from, response.digest);
@@ -107,7 +112,7 @@ void Reconciler::ask_for_heads() {
     return;
   while (!is_in_use() && silent.size() > sample_size)
     silent.erase(silent.begin() + static_cast<std::ptrdiff_t>(rng_.below(silent.size())));
-  for (const auto& node : silent) out_.send(node, Probe{});
+  for (const auto& node : silent) out_.send(node, Probe{round_});
 }
 
 void Reconciler::step() {

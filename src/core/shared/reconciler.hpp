@@ -45,7 +45,7 @@ class Reconciler : Component {
   std::map<NodeId, Digest> asked_;    // These sources have been sent a Fetch when they had this digest.
   Instant next_fetch_ = Instant::long_ago(), leased_at_ = Instant::never();
   bool is_used_by_others_ = false;
-  std::uint64_t lapses_ = 0;
+  std::uint64_t lapses_ = 0, round_ = 0;
   struct State {
     Instant began = Instant::never(), next_probe = Instant::long_ago();
     std::map<NodeId, Digest> heads;
