@@ -9,6 +9,9 @@ namespace vswim::core {
 
 namespace {
 
+// This register holds the founding until the id of the new shard is known.
+std::string intent_key(const LocalNode& local) { return "takeover-by:" + local.self().hex(); }
+
 std::uint32_t next_attempt(const LocalNode& local) {
   std::uint32_t attempt = 0;
   for (const auto& shard : local.lineage.takeovers_of(local.shard()))
@@ -55,20 +58,49 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
   const bool was_primary = view_.primary_of(local_.shard()) == local_.self();
   const Founding founding{local_.shard(),  engine_.offset, since_ms,   was_primary,         by_user,
                           copy_.version(), slots,          is_enabled, next_attempt(local_)};
+  has_founded_ = has_resumed_ = true;
+  if (by_user) operations_.save_gossip({local_.gossip_write(intent_key(local_), founding_text(founding))});
   const auto then = [this, founding](const contract::Completed& done) {
-    if (!succeeded(done)) return out_.warn("failover: TAKEOVER failed: " + done.text);
-    contract::Batch batch{{founding_key(local_.shard()), founding_text(founding), std::nullopt}};
-    if (founding.by_user)
-      batch.push_back(local_.gossip_write(successor_key(founding.of), local_.shard().hex()));
-    // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
-    operations_.save_gossip(std::move(batch));
-    // Any server of the old shard that is still there gets a lease to hear of it and to stop serving.
-    uses_.restart.delay_proposals(settings_.lease_ttl);
+    if (succeeded(done)) return record(founding);
+    gossip_.delete_register(intent_key(local_));
+    out_.warn("failover: TAKEOVER failed: " + done.text);
   };
   uses_.rights.stand_aside(operations_.move_node(contract::RemoveFromShard{{}, local_.self()}, then));
 }
 
+void Founder::record(const Founding& founding) {
+  contract::Batch batch{{founding_key(local_.shard()), founding_text(founding), std::nullopt}};
+  if (founding.by_user)
+    batch.push_back(local_.gossip_write(successor_key(founding.of), local_.shard().hex()));
+  local_.add_if_changed(batch, intent_key(local_), std::nullopt);
+  // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
+  operations_.save_gossip(std::move(batch));
+  // Any server of the old shard that is still there gets a lease to hear of it and to stop serving.
+  uses_.restart.delay_proposals(settings_.lease_ttl);
+}
+
+// The previous process may have ended at any step of a takeover.
+void Founder::resume_after_restart() {
+  if (has_resumed_ || !local_.leased() || !uses_.restart.may_propose()) return;
+  if (!log_.primaryship()) {
+    const auto* text = view_.global().value(intent_key(local_));
+    const auto intent = text == nullptr ? std::nullopt : parse_founding(*text);
+    const bool is_unrecorded = local_.only_member() && local_.lineage.founding(local_.shard()) == nullptr;
+    if (intent && intent->of != local_.shard() && is_unrecorded && VSWIM_RULE(takeover_intent))
+      record(*intent);
+    return;
+  }
+  has_resumed_ = true;
+  gossip_.delete_register(intent_key(local_));
+  // The servers of the old shard join when they know the primary, which has to compare its data with theirs before it serves.
+  const auto key = key_text(ShardPrimaryKey{local_.shard()});
+  if (local_.is_named() && local_.lineage.founding(local_.shard()) != nullptr &&
+      view_.global().value(key) == nullptr)
+    operations_.write_gossip({local_.gossip_write(key, local_.self().hex())});
+}
+
 void Founder::name_first_primary() {
+  resume_after_restart();
   if (log_.primaryship() || !local_.leased() || local_.is_stopping() || !local_.only_member()) return;
   if (!uses_.restart.may_propose()) return;
   contract::Batch inherited;
@@ -81,6 +113,12 @@ void Founder::name_first_primary() {
     inherited = claim_inherited_slots(local_, *founding);
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
     std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
+    // After a restart this server may have less than when it was chosen, so it does not count as elected.
+    if (!has_founded_ && VSWIM_RULE(takeover_restart)) {
+      uses_.proposer.propose(
+          local_.self(), [](const auto&) {}, std::move(inherited));
+      return uses_.restart.delay_proposals(milliseconds(200));
+    }
   }
   uses_.restart.propose_self(std::move(inherited));
 }

@@ -20,6 +20,7 @@ class Founder : Component {
     Relocation& relocation;
     Policy& policy;
     DiscardedWrites& discarded;
+    Proposer& proposer;
     Restart& restart;
     const Kinship& kinship;
   };
@@ -32,7 +33,12 @@ class Founder : Component {
 
  private:
   std::optional<status::Event> loss_by_joining(const ShardId& winner) const;
+  void record(const Founding& founding);
+  void resume_after_restart();
+
   Uses uses_;
+  bool has_founded_ = false;  // by this process
+  bool has_resumed_ = false;
 };
 
 }  // namespace vswim::core

@@ -32,7 +32,7 @@ struct PrimaryChanges {
   Initiator initiator{services};
   HandOver hand_over{services, proposer, initiator};
   Kinship kinship{services};
-  Founder founder{services, {rights, relocation, policy, discarded, restart, kinship}};
+  Founder founder{services, {rights, relocation, policy, discarded, proposer, restart, kinship}};
   ManualFailover manual{services, {proposer, eligibility, restart, kinship, founder}};
   Substitution substitution{services, {offsets, policy, eligibility, kinship, founder, manual}};
   FailoverRecord record{services, events, eligibility, manual};

@@ -34,12 +34,15 @@ std::string founding_text(const Founding& founding) {
   return record::write(founding, founding_record::fields);
 }
 
+std::optional<Founding> parse_founding(std::string_view text) {
+  return record::read<Founding>(text, founding_record::fields);
+}
+
 void Lineage::apply(std::string_view key, const std::optional<std::string>& value) {
   const auto shard = key.starts_with(prefix) ? ShardId::parse(key.substr(prefix.size())) : std::nullopt;
   if (!shard) return;
   foundings_.erase(*shard);
-  if (const auto founding = value ? record::read<Founding>(*value, founding_record::fields) : std::nullopt)
-    foundings_[*shard] = *founding;
+  if (const auto founding = value ? parse_founding(*value) : std::nullopt) foundings_[*shard] = *founding;
 }
 
 const Founding* Lineage::founding(const ShardId& shard) const {

@@ -37,6 +37,7 @@ struct Founding {
 
 std::string founding_key(const ShardId& shard);
 std::string founding_text(const Founding& founding);
+std::optional<Founding> parse_founding(std::string_view text);
 
 // What another shard is to this one. Of rivals neither substitutes for the other: all rank them alike.
 enum class Kin : std::uint8_t { none, ancestor, descendant, better_rival, worse_rival };
