@@ -424,6 +424,23 @@ def test_a_set_is_promoted_while_its_home_is_only_cut_off():
         equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "shared west", "the value")
 
 
+def test_promote_lets_a_substitute_win():
+    with TwoRegions(2, 1) as cluster:
+        (remote,) = cluster.west
+        # Only a server without a region, or the successor in a switchover, becomes a substitute outside of the home.
+        del remote.config["swim.region"]
+        cluster.assemble()
+        wait_until(lambda: info(cluster.east.primary())["swim_automatic_failover"] == "yes", "all servers vote", LIMIT_S)
+        cluster.cut()
+        remote.call("CONFIG", "SET", "swim.serve-without-majority", "yes")
+        wait_until(lambda: remote.call("SET", "key", "value"), "the substitute serves", LIMIT_S)
+        remote.call("CONFIG", "SET", "swim.region", "west")
+        wait_until(lambda: "The substitutes in west keep serving" in move(remote, *PROMOTE), "the promotion", LIMIT_S)
+        cluster.restore()
+        cluster.wait_homes(cluster.west)
+        equal(wait_until(lambda: remote.call("GET", "key"), "west serves"), "value", "the key")
+
+
 def test_bad_input_is_refused():
     (server,) = cluster = Cluster(1).start()
     cluster.create_small([server], [])

@@ -29,6 +29,7 @@ void Election::watch_primary() {
   if (!seems_lost) s_.trusts_primary_until = Instant::long_ago();
   if (!named || std::exchange(s_.term, named->revision) == named->revision) return;
   uses_.eligibility.end_challenge();
+  s_.was_outdated = false;
   if (seems_lost) s_.trusts_primary_until = now_ + settings_.lease_ttl * 2;
 }
 
@@ -91,9 +92,9 @@ bool Election::another_has_confirmed(Instant since) const {
 
 // This copy may be much older than the one in another region, which the next sync would replace. A user has to choose then,
 // even if the link fails meanwhile.
-bool Election::another_region_has_more() const {
-  return uses_.eligibility.may_be_outdated() &&
-         std::ranges::any_of(local_.shard_members(), [&](const NodeId& peer) {
+bool Election::another_region_has_more() {
+  s_.was_outdated |= uses_.eligibility.may_be_outdated();
+  return s_.was_outdated && std::ranges::any_of(local_.shard_members(), [&](const NodeId& peer) {
            const auto* said = uses_.offsets.answer(peer, Instant::long_ago());
            return local_.is_remote(peer) && said != nullptr && supersedes(said->version, copy_.version());
          });

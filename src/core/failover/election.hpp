@@ -44,7 +44,7 @@ class Election : Component {
   void exchange();
   std::vector<Candidate> rivals(Instant since) const;
   bool another_has_confirmed(Instant since) const;
-  bool another_region_has_more() const;
+  bool another_region_has_more();
   void decide(Instant since);
   void on_proposed(const contract::Completed& done);
 
@@ -57,6 +57,7 @@ class Election : Component {
     Instant trusts_primary_until{};
     std::string obstacle;  // Each one is logged once.
     std::optional<std::uint32_t> advised_rank;
+    bool was_outdated = false;  // in this term. The last packets of a lost primary do not make up for that.
   } s_;
 };
 

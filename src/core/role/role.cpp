@@ -44,8 +44,10 @@ void Role::on_report(const EngineReport& report) {
   gossip_.invalidate(engine_.loading != report.loading || engine_.lacks_file != report.lacks_file ||
                      engine_.origin != report.origin || engine_.refusal != report.refusal);
   const auto primary = local_.is_replica_role() ? view_.offset(log_.primaryship()->node) : std::nullopt;
-  const bool is_stuck = report.offset == engine_.offset && primary && primary->history == report.history &&
-                        primary->offset > report.offset;
+  // A primary that has restarted has another history, which says nothing about what this replica has missed.
+  const bool is_stuck = report.offset == engine_.offset && primary &&
+                        (primary->history == report.history ? primary->offset > report.offset
+                                                            : engine.stuck_since != Instant::never());
   engine.stuck_since = is_stuck ? std::min(engine.stuck_since, now_) : Instant::never();
   engine.report = report;
   node_.copy.on_report(report);

@@ -75,6 +75,19 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
                     at(*copy, "CLUSTER FAILOVER FORCE")};
 }
 
+// A migration key by key does not end by itself, and keeps sending clients to its target.
+void warn_of_open_slots(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
+  if (!is_serving(shard)) return;
+  for (const auto& move : shard.primary()->facts->moves) {
+    const auto target = std::ranges::find(cluster.shards, move.to, &Shard::id);
+    if (move.state != "key-by-key" || target == cluster.shards.end() || !target->is_replaced) continue;
+    warnings.push_back("slots " + move.slots +
+                       " accept no new keys, because they were moving to a shard that has been replaced; for "
+                       "each of them, run " +
+                       at(*shard.primary(), "CLUSTER SETSLOT <slot> STABLE"));
+  }
+}
+
 }  // namespace
 
 std::set<std::string> data_regions(const Cluster& cluster) {
@@ -168,6 +181,7 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
     }
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);
+    warn_of_open_slots(cluster, shard, warnings);
     const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
     if (is_serving(shard) && std::ranges::none_of(shard.nodes, stays_at_home) &&
         std::ranges::any_of(shard.nodes, [](const Node& node) { return !node.draining; }))

@@ -2,6 +2,7 @@
 
 #include "base/joined.hpp"
 #include "base/text.hpp"
+#include "core/failover/kinship.hpp"
 #include "core/status/region_advice.hpp"
 #include "core/status/region_report.hpp"
 
@@ -59,6 +60,24 @@ std::string unseen_promotion(const Cluster& cluster, const RegionMove& move) {
   return "If you had promoted region " + move.from +
          " before it was lost, run CLUSTER FORGET here for each of its servers. "
          "Otherwise they take over when they return, and the writes made here are discarded.\n";
+}
+
+// A substitute would give way when the lost region returns. These writes turn it into a takeover, which does not.
+contract::Batch endorsed_substitutes(const LocalNode& local, const Cluster& cluster, const RegionMove& move) {
+  const auto is_lost = [&](const NodeId& node) {
+    return local.region_of(node) == move.from && !cluster.hears(node);
+  };
+  contract::Batch batch;
+  for (const auto& shard : cluster.shards) {
+    const auto* recorded = local.lineage.founding(shard.id);
+    if (!move.may_take_over || recorded == nullptr || recorded->by_user || shard.home != move.to) continue;
+    if (!is_serving(shard) || std::ranges::none_of(local.view.members_of(recorded->of), is_lost)) continue;
+    Founding founding = *recorded;
+    founding.by_user = true;
+    batch.push_back(local.gossip_write(founding_key(shard.id), founding_text(founding)));
+    batch.push_back(local.gossip_write(successor_key(founding.of), shard.id.hex()));
+  }
+  return batch;
 }
 
 // The others have told their age when they were asked, and this server only after it had waited for the silent ones.
@@ -146,9 +165,15 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
       plan.changes.empty() && !move.from.empty() && !regions.contains(move.from))
     return finish(
         Reply::error("ERR there is no region " + move.from + "; the regions are " + joined(regions, ", ")));
+  if (auto batch = endorsed_substitutes(local_, cluster, move); !batch.empty()) {
+    operations_.save_gossip(std::move(batch));
+    result += "The substitutes in " + move.to + " keep serving when " + move.from +
+              " returns, and writes that only it has are lost.\n";
+  }
   if (plan.changes.empty())
     return finish(text_reply(
-        "No shard is left to move to " + move.to + ".\n" + unseen_promotion(cluster, move), client.is_plain));
+        "No shard is left to move to " + move.to + ".\n" + result + unseen_promotion(cluster, move),
+        client.is_plain));
   for (const auto& change : plan.changes) result += change.description + ".\n";
   for (const auto& obstacle : plan.obstacles) result += obstacle + ", and is left out.\n";
   // A server that gets a new primary ends the waits of its clients, so the reply cannot wait for that.

@@ -245,6 +245,8 @@ class RegionsRun {
     const WorldTime replicated = cluster_.now();
     cluster_.run_for(seconds(1));
     cluster_.crash(primary);
+    if (rng_.below(2) == 0)
+      cluster_.restart(primary, {.with_data = false, .exact_data = false, .loading = {}});
     recover_home(shard, region_of(primary));
     cluster_.run_for(seconds(2));
     if (settle("an outdated home")) ledger_.expect_writes(began_, replicated, "an outdated home");
@@ -266,6 +268,13 @@ class RegionsRun {
                     other = *std::ranges::find_if_not(copies, has_left);
     cluster_.run_for(up_to(milliseconds(600)));
     cluster_.crash(first);
+    if (rng_.below(3) == 0) {  // It returns at once instead, without its data.
+      cluster_.restart(first, {.with_data = false, .exact_data = false, .loading = {}});
+      cluster_.run_for(seconds(15));
+      if (settle("an interrupted promotion"))
+        ledger_.expect_writes(began_, began_ + milliseconds(500), "an interrupted promotion");
+      return void(ledger_.checks_reads = true);
+    }
     cluster_.run_for(seconds(10));
     const WorldTime repeated = cluster_.now();
     cluster_.call(other, command);
