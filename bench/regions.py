@@ -5,6 +5,7 @@ These parts need a quiet machine:
   writes       the latency of a confirmed write, beside a cluster without remote replicas
   failover     the pause when a primary's process or machine dies, beside a cluster without remote replicas
   switchover   the pause, losses and full syncs, beside CLUSTER FAILOVER in native cluster mode; writes are not confirmed
+  confirmed    the same with confirmed writes
   promote      the time until the other region serves and the reported loss, beside CLUSTER FAILOVER TAKEOVER
   get          the instructions for a GET at a replica, with and without a bound; it needs valgrind
 These parts only count, and can run beside other work:
@@ -205,14 +206,24 @@ def there_and_back(cluster: TwoRegions, rounds: int) -> Result:
     }  # fmt: skip
 
 
+def is_quick_and_lossless(result: Result) -> bool:
+    return all(result[client]["longest_ms"] < 500 for client in CLIENTS) and not (result["lost_writes"] or result["full_syncs"])
+
+
 def measure_switchover(options: argparse.Namespace) -> Result:
     with without_regions(TwoRegions(3, 3), native=True).assemble() as cluster:
         peer = there_and_back(cluster, (options.peer_rounds + 1) // 2)
     with TwoRegions(3, 3).assemble() as cluster:
         cluster.wait_homes(cluster.east)
         ours = there_and_back(cluster, options.switchovers)
-    is_quick = all(ours[client]["longest_ms"] < 500 for client in CLIENTS)
-    return {"regions": ours, "native": peer, "reached": is_quick and not ours["lost_writes"] and not ours["full_syncs"]}
+    return {"regions": ours, "native": peer, "reached": is_quick_and_lossless(ours)}
+
+
+def measure_confirmed_switchover(options: argparse.Namespace) -> Result:
+    with TwoRegions(3, 3, CONFIRMED).assemble() as cluster:
+        cluster.wait_homes(cluster.east)
+        ours = there_and_back(cluster, options.peer_rounds)
+    return {"regions": ours, "reached": is_quick_and_lossless(ours)}
 
 
 def measure_promote(options: argparse.Namespace) -> Result:
@@ -274,7 +285,7 @@ def count_get(options: argparse.Namespace) -> Result:
 
 PARTS = {
     "writes": measure_writes, "failover": measure_failover, "promote": measure_promote, "switchover": measure_switchover,
-    "kills": count_kills, "partitions": count_partitions, "get": count_get,
+    "confirmed": measure_confirmed_switchover, "kills": count_kills, "partitions": count_partitions, "get": count_get,
 }  # fmt: skip
 COUNTS = {
     "writes": (10_000, "confirmed writes on each side"),
@@ -285,7 +296,7 @@ COUNTS = {
     "kills": (100, "kills of the primary"),
     "partitions": (100, "cuts of the link"),
     "get-rounds": (3, "counts of instructions on each side"),
-    "peer-rounds": (10, "kills without regions, and native switchovers"),
+    "peer-rounds": (10, "kills without regions, native switchovers, and confirmed ones there and back"),
 }
 
 
