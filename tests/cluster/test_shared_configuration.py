@@ -513,6 +513,18 @@ def test_a_replica_that_thaws_answers_no_read_of_a_deleted_user(has_lease):
     equal(other.read(), "value", "the read of another user")
 
 
+def test_a_server_that_is_reset_during_a_change_does_not_report_success():
+    primary, other, leaving = cluster = Cluster(3, config=SECRET).start()
+    cluster.create_small([primary], [(other, primary), (leaving, primary)])
+    for server in primary, other:
+        server.stop()
+    (operator := leaving.connect(60)).send(["CLUSTER", "RESET"])
+    time.sleep(1)  # The reset waits 2 s for the others, and so does the change.
+    reply = leaving.connect(60).ask("SWIM.ALL", "ACL", "SETUSER", "app", "on", ">secret")
+    check(str(reply).startswith(("UNCERTAIN", "UNBLOCKED", "ERR nothing was changed")), reply)
+    operator.read()
+
+
 @pytest.mark.also_on("8.0")
 def test_a_server_applies_changes_while_it_loads_its_data():
     data = DataSet(3, 0, config=SECRET | {"loading-process-events-interval-bytes": 1024, "rdbcompression": "no"}).start()

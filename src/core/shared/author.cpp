@@ -168,6 +168,9 @@ void Author::finish(Reply reply) {
 }
 
 void Author::step() {
+  // A server that has been reset would be a majority by itself.
+  if (attempt_ && local_.alone() && !obstacle().empty())
+    finish(Reply::error("UNCERTAIN this server has left its cluster; repeat the change at another one"));
   if (attempt_) attempt_->is_committed ? step_commit() : step_prepare();
   // The server checks a request against its users, so it must have applied those that this node knows.
   while (!attempt_ && !requests_.empty() && !view_.members().empty() && store_.is_applied() &&
