@@ -112,7 +112,7 @@ class RegionActions:
         super().launch(servers)
 
     def failover(self, server):
-        if self.is_remote(server):
+        if region_of(server):  # Right after a switchover, the server may not know yet that it is remote.
             self.expect_move(server)
         super().failover(server)
 
