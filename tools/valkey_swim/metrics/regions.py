@@ -8,7 +8,7 @@ from .catalog import Sample
 
 
 def region_samples(shards: list[dict[str, Any]]) -> Iterator[Sample]:
-    """Every shard with slots should have a copy in every region, except in regions that have only arbiters and drained servers."""
+    """Every shard with slots should have a copy in every region, except in those with only arbiters and drained servers."""
     regions = {
         node["region"] for shard in shards for node in shard["nodes"]
         if "region" in node and not node["arbiter"] and (shard["slot_count"] or not node.get("draining"))
