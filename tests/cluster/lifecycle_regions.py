@@ -14,6 +14,7 @@ from lifecycle_operator import attempt, happens, is_primary, region_of
 from lifecycle_oracle import Loss, Promotion
 from resp import RespError, slot_of
 
+SWITCHOVER_S = 2  # The votes and the home follow a new primary within this time.
 REQUEST_LIMIT_S = 30  # A failover or a switchover has ended by then.
 PATIENCE_S, ATTEMPTS = 10, 4  # The manual says to repeat a promotion after 10 s.
 
@@ -64,6 +65,7 @@ class RegionActions:
     def __init__(self, *arguments):
         self.requests, self.promotions = [], []
         self.region_losses = {}  # by region: the loss of all its servers, until one of them runs again
+        self.switchovers_end = {}  # by successor
         self.regions = {}  # by address, including former ones
         super().__init__(*arguments)
 
@@ -114,7 +116,15 @@ class RegionActions:
     def failover(self, server):
         if region_of(server):  # Right after a switchover, the server may not know yet that it is remote.
             self.expect_move(server)
+        if self.is_remote(server):
+            self.switchovers_end[server] = now() + SWITCHOVER_S
         super().failover(server)
+
+    def take_down(self, servers, *arguments, **options):
+        """If the successor fails during a switchover, the former home may take over again."""
+        for successor in (server for server in servers if now() < self.switchovers_end.get(server, 0)):
+            self.expect_move(next(server for server in self.servers if region_of(server) != region_of(successor)))
+        return super().take_down(servers, *arguments, **options)
 
     def move_slot(self, key, source, target):
         self.expect_move(target, [key], math.inf)
