@@ -22,11 +22,11 @@ PROMOTE = ("PROMOTE", "FROM", "east")
 
 
 def move(server, *words):
-    """Repeats the command if a busy server was late with its status, or if this one got a new primary meanwhile."""
+    """Repeats the command as the manual says, for example if a server was late or an earlier attempt was still running."""
     def accepted():
         reply = ask_patiently(server, "SWIM.REGION", *words)
         if isinstance(reply, Exception):
-            check_error(reply, ("ERR nothing was changed", "TRYAGAIN", "UNBLOCKED"), words)
+            check_error(reply, ("ERR nothing was changed", "TRYAGAIN", "UNBLOCKED", "PARTIAL"), words)
             raise reply
         return reply
 
