@@ -124,5 +124,18 @@ def test_misses_nothing_while_slots_move():
         say(f"{len(moves)} moves, {len(found) - len(names)} keys twice")
 
 
+@pytest.mark.module_only("a native server assigns the slot at once")
+def test_a_page_ends_before_a_slot_that_has_been_handed_over():
+    with Cluster(2).start() as cluster:
+        source, target = cluster
+        cluster.create_small([source, target], [])
+        target_id = target.id()
+        target.stop()  # It cannot tell the source that it has taken the slot.
+        source.call("CONFIG", "SET", "cluster-require-full-coverage", "no")
+        source.call("CLUSTER", "SETSLOT", 51, "NODE", target_id)
+        cursor, _ = source.call("CLUSTERSCAN", f"0-{{{tag_of(50)}}}-0")
+        equal(slot_of(cursor), 51, "the slot at which the scan continues")
+
+
 if __name__ == "__main__":
     main()

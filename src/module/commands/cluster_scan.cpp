@@ -1,6 +1,7 @@
 #include "module/commands/cluster_scan.hpp"
 
 #include <memory>
+#include <tuple>
 
 #include "base/hash.hpp"
 #include "base/text.hpp"
@@ -98,7 +99,12 @@ bool ClusterScan::answer(Ctx* ctx, const HeldWords& words, bool asking) {
 core::Slot ClusterScan::last_slot(const ScanRequest& request) const {
   core::Slot last = request.slot;
   if (request.one_slot) return last;
-  while (last + 1 < core::slot_count && table_.owner[last + 1] == table_.owner[request.slot]) ++last;
+  // The request was admitted for its first slot. One that has been handed over may already have keys at its new owner.
+  const auto routing = [&](std::size_t slot) {
+    return std::tuple(table_.owner[slot], table_.mode[slot] == core::SlotMode::handed_over,
+                      table_.replica_here && table_.read_bound.is_set && !table_.read_bound.slots[slot]);
+  };
+  while (last + 1 < core::slot_count && routing(last + 1U) == routing(request.slot)) ++last;
   return last;
 }
 
