@@ -148,9 +148,9 @@ void Turns::on(const contract::ReceivedFromCore& received) {
   const auto message = decode(bytes);
   if (!message) return void(++node.refused_messages);
   deliver(from, *message, changes.offsets, changes.links, changes.restart, changes.responder,
-          changes.hand_over, changes.manual, parts.taker, parts.giver, parts.disputes, parts.leaving_keys,
-          parts.arriving_keys, parts.replica_migration, parts.formation.dealing, parts.formation.vacancies,
-          parts.copy_age, parts.positions);
+          changes.hand_over, changes.switchover_list, changes.manual, parts.taker, parts.giver,
+          parts.disputes, parts.leaving_keys, parts.arriving_keys, parts.replica_migration,
+          parts.formation.dealing, parts.formation.vacancies, parts.copy_age, parts.positions);
 }
 
 void Turns::on_event(const contract::Event& event) {

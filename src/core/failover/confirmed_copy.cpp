@@ -4,6 +4,15 @@
 
 namespace vswim::core {
 
+// A replica that may never be the primary keeps nothing for a failover.
+bool can_keep(const LocalNode& local, const NodeId& node) {
+  return local.view.is_peer(node) && !local.says(node, &NodeInfo::no_failover);
+}
+
+bool may_be_listed(const LocalNode& local, const NodeId& node) {
+  return can_keep(local, node) && !local.is_gone(node);
+}
+
 bool is_listed(const LocalNode& local) {
   return local.log.in_sync() && local.log.in_sync()->value.nodes.contains(local.self());
 }

@@ -42,6 +42,8 @@ inline bool is_list_paused(const LocalNode& local) {
   return local.log.in_sync() && local.log.in_sync()->value.paused;
 }
 
+bool can_keep(const LocalNode& local, const NodeId& node);
+bool may_be_listed(const LocalNode& local, const NodeId& node);
 bool is_listed(const LocalNode& local);
 std::set<NodeId> others_listed(const LocalNode& local);
 

@@ -11,17 +11,8 @@ namespace {
 
 constexpr Duration retry_interval = milliseconds(100), report_interval = milliseconds(2);
 
-// A replica that may never be the primary keeps nothing for a failover.
-bool can_keep(const LocalNode& local, const NodeId& node) {
-  return local.view.is_peer(node) && !local.says(node, &NodeInfo::no_failover);
-}
-
 bool is_too_far(const LocalNode& local, const NodeId& node) {
   return local.is_remote(node) && VSWIM_RULE(region_confirmations);
-}
-
-bool may_be_listed(const LocalNode& local, const NodeId& node) {
-  return can_keep(local, node) && !local.is_gone(node);
 }
 
 // Returns the replicas without which nothing is confirmed.
@@ -64,7 +55,7 @@ std::set<NodeId> Confirmer::wanted_list() {
         offset >= needed)
       wanted.insert(node);
   }
-  // After a switchover, the replicas at the former home keep confirming writes for a moment, until one at the new home does.
+  // If a switchover has left the list as it was, the former home confirms writes until a replica at the new home does.
   const auto is_far = [&](const NodeId& node) { return is_too_far(local_, node); };
   if (!wanted.empty() && (!std::ranges::all_of(wanted, is_far) || clock_.due(t.began + settings_.lease_ttl)))
     std::erase_if(wanted, is_far);

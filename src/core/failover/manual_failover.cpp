@@ -131,15 +131,18 @@ void ManualFailover::catch_up(Requesting& requesting) {
   const bool has_all =
       engine_.is_linked() && engine_.history == offer->history && engine_.offset >= offer->offset;
   if (named.fenced && named.revision.minor == offer->fence && (has_all || !VSWIM_RULE(catch_up))) {
+    auto list = uses_.switchover_list.prepare(*offer);
+    if (!list) return;
     out_.notice("failover: caught up with the primary at replication offset " +
                 std::to_string(engine_.offset) + ", taking over");
-    return propose();
+    return propose(std::move(*list));
   }
   if (clock_.every(check_interval, attempt_->next_check)) out_.want_report();
 }
 
-void ManualFailover::propose() {
-  if (!uses_.proposer.propose(local_.self(), [this](const auto& done) { on_proposed(done); }))
+void ManualFailover::propose(contract::Batch more) {
+  const auto then = [this](const auto& done) { on_proposed(done); };
+  if (!uses_.proposer.propose(local_.self(), then, std::move(more)))
     return void(attempt_->next_check = clock_.in(check_interval));
   was_chosen_by_user_ = true;
   if (!holds<Forcing>(attempt_->phase)) attempt_->phase = Proposing{};

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/failover/founder.hpp"
+#include "core/failover/switchover_list.hpp"
 
 namespace vswim::core {
 
@@ -15,6 +16,7 @@ class ManualFailover : Component {
     Restart& restart;
     const Kinship& kinship;
     Founder& founder;
+    SwitchoverList& switchover_list;
   };
   enum class Mode : std::uint8_t { planned, force, takeover };
   ManualFailover(Services& services, Uses uses) : Component(services), uses_(uses) {}
@@ -52,7 +54,7 @@ class ManualFailover : Component {
   bool is_awaiting_offer() const;
   bool majority_is_silent() const;
   void catch_up(Requesting& requesting);
-  void propose();
+  void propose(contract::Batch more = {});
   void on_proposed(const contract::Completed& done);
   void end(const char* warning);
 

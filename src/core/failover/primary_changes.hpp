@@ -33,7 +33,8 @@ struct PrimaryChanges {
   HandOver hand_over{services, proposer, initiator};
   Kinship kinship{services};
   Founder founder{services, {rights, relocation, policy, discarded, proposer, restart, kinship}};
-  ManualFailover manual{services, {proposer, eligibility, restart, kinship, founder}};
+  SwitchoverList switchover_list{services};
+  ManualFailover manual{services, {proposer, eligibility, restart, kinship, founder, switchover_list}};
   Substitution substitution{services, {offsets, policy, eligibility, kinship, founder, manual}};
   FailoverRecord record{services, events, eligibility, manual};
 
@@ -45,7 +46,8 @@ struct PrimaryChanges {
   }
   void reset() {
     reset_all(offsets, proposer, links, confirmed, confirmer, missed_writes, eligibility, restart,
-              last_writes, responder, election, initiator, hand_over, kinship, manual, substitution);
+              last_writes, responder, election, initiator, hand_over, kinship, switchover_list, manual,
+              substitution);
   }
 };
 

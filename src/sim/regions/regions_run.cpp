@@ -48,6 +48,7 @@ class RegionsRun {
     result.seed = settings_.seed;
     result.conditions = std::string("regions") + (world_.slots ? "" : " set") +
                         (world_.confirms ? " confirmed" : "") + (is_chaotic() ? " chaotic" : "") +
+                        (world_.serve_without_majority ? " substitutes" : "") +
                         " age=" + std::to_string(max_age.ms()) + "ms";
     return with_outcome(std::move(result), cluster_);
   }
@@ -67,6 +68,7 @@ class RegionsRun {
     world.tolerated_losses = 2;
     world.confirms = world.needs_replica = rng_.below(2) == 0;
     world.shares_configuration = is_chaotic();
+    world.serve_without_majority = !is_chaotic() && settings_.seed % 5 == 2;
     world.slots = rng_.below(4) != 0;
     if (!world.slots || is_chaotic()) return world;
     world.shards = 2;
@@ -137,6 +139,7 @@ class RegionsRun {
       cluster_.stop(primary, seconds(3));
     } else {  // It stays in touch with a replica, for whose copy it must not vouch.
       const NodeIndex companion = any_of(members(shard, 1 - region_of(primary)));
+      ledger_.checks_reads = !world_.serve_without_majority;  // That setting allows split brain here.
       cluster_.isolate(primary);
       cluster_.isolate(companion);
       cluster_.mend(primary, companion);
@@ -146,6 +149,7 @@ class RegionsRun {
     if (!successor || region_of(*successor) != region_of(primary))
       violate("I36", "no replica at home has taken over");
     settle("the loss of a primary");
+    ledger_.checks_reads = true;
   }
 
   void cut_link(NodeIndex /*primary*/) {
@@ -211,13 +215,24 @@ class RegionsRun {
   void interrupt_switchover(NodeIndex primary) {
     const ShardId shard = cluster_.shard_of(primary);
     const NodeIndex successor = any_of(members(shard, 1 - region_of(primary)));
+    if (rng_.below(2) == 0) {  // The other replicas in the new home fall behind.
+      for (const auto replica : members(shard, region_of(successor))) {
+        if (replica == successor) continue;
+        for (const auto source : {primary, successor})
+          cluster_.network().delay_replication(source, replica, cluster_.now() + seconds(4));
+      }
+    }
+    cluster_.run_for(milliseconds(500));
+    const WorldTime confirmed = cluster_.now();
+    cluster_.run_for(milliseconds(100));
     cluster_.call(successor, {"FAILOVER"});
     cluster_.run_for(up_to(seconds(1)));
     cluster_.crash(successor);
     cluster_.run_for(seconds(8));
     if (!cluster_.primary_of(shard))
       violate("liveness", "the loss of the successor in a switchover stops its shard");
-    settle("an interrupted switchover");
+    if (settle("an interrupted switchover") && world_.confirms)
+      ledger_.expect_writes(began_, confirmed, "an interrupted switchover");
   }
 
   // If the shard waits, its operator chooses the remote copy.
