@@ -90,6 +90,17 @@ void Requests::add(Queue& queue, const Invocation& call, const Client& client) {
   call.caller.can_block && !call.caller.loading ? queue.waiting.push_back(client) : reply(queue, {{client}});
 }
 
+// A node may change its shard while the round waits for others. Its facts would then be taken for those of the new shard.
+void Requests::ask_moved_nodes_again(Round& round) const {
+  std::erase_if(round.answered_for, [&](const auto& one) {
+    const auto* member = view_.member(one.first);
+    if (member == nullptr || member->shard == one.second) return false;
+    round.silent.insert(one.first);
+    round.next_request = now_;
+    return true;
+  });
+}
+
 void Requests::step(Queue& queue) {
   constexpr Duration timeout = seconds(1);
   constexpr Duration request_interval =
@@ -98,6 +109,7 @@ void Requests::step(Queue& queue) {
   while (round || !queue.waiting.empty() || (queue.topic == Topic::status && regions_.wants_status())) {
     if (!round)
       round = {std::exchange(queue.waiting, {}), (rng_.next() >> 2) + 1, audience(queue.topic), now_};
+    ask_moved_nodes_again(*round);
     std::erase_if(round->silent, [&](const NodeId& node) { return !view_.is_alive(node); });
     if (!round->silent.empty() && !clock_.due(round->began + timeout)) break;
     reply(queue, *std::exchange(round, std::nullopt));
@@ -160,7 +172,10 @@ void Requests::on_message(const NodeId& from, const Answer& response) {
   const bool is_for_readiness = readiness_.round && readiness_.round->number == response.number;
   auto& round = (facts == nullptr ? events_ : is_for_readiness ? readiness_ : status_).round;
   if (!round || response.number != round->number || round->silent.erase(from) == 0) return;
-  if (facts != nullptr) return void(round->facts[from] = *facts);
+  if (facts != nullptr) {
+    round->answered_for[from] = view_.member(from)->shard;
+    return void(round->facts[from] = *facts);
+  }
   for (const auto& event : std::get<std::vector<Event>>(response.told)) round->events.add(event);
 }
 

@@ -34,6 +34,7 @@ class Requests : Component {
     std::set<NodeId> silent{};
     Instant began{}, next_request{};
     std::map<NodeId, Facts> facts{};
+    std::map<NodeId, ShardId> answered_for{};
     EventRing events{};
   };
   enum class Topic : std::uint8_t { status, readiness, events };
@@ -44,6 +45,7 @@ class Requests : Component {
   };
   void add(Queue& queue, const Invocation& call, const Client& client);
   void reply(const Queue& queue, const Round& round);
+  void ask_moved_nodes_again(Round& round) const;
   void step(Queue& queue);
   std::set<NodeId> audience(Topic topic) const;
   bool is_settling() const;
