@@ -136,6 +136,8 @@ void Disputes::on_message(const NodeId& from, const ClaimAnswer& response) {
       if (!keeps_keys && entry.state != SlotState::fenced) dropped.keys_only_here += local_.counts.keys[slot];
     }
   }
+  // A set does not count the keys of each slot.
+  if (!table_.policy.counts_keys_by_slot) dropped.keys_only_here = engine_.keys;
   lingering_.add(dropped.remove | kept.remove);
   give_up(std::move(dropped), response.shard);
   give_up(std::move(kept), response.shard);
