@@ -96,10 +96,7 @@ bool Election::another_region_has_more() {
   s_.was_outdated |= uses_.eligibility.may_be_outdated();
   return s_.was_outdated && std::ranges::any_of(local_.shard_members(), [&](const NodeId& peer) {
            const auto* said = uses_.offsets.answer(peer, Instant::long_ago());
-           if (!local_.is_remote(peer) || said == nullptr) return false;
-           // A file from before a promotion has no version in this shard.
-           return copy_.version().known() ? supersedes(said->version, copy_.version())
-                                          : said->version.known();
+           return said != nullptr && has_newer_remote_copy(local_, peer, said->version);
          });
 }
 

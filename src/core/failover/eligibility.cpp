@@ -55,6 +55,13 @@ bool is_too_far_to_take_over(const LocalNode& local, const NodeId& node) {
   return local.is_remote(node) && !(list && list->value.nodes.contains(node));
 }
 
+bool has_newer_remote_copy(const LocalNode& local, const NodeId& node, const DataVersion& version) {
+  if (!local.is_remote(node)) return false;
+  // A file from before a promotion has no version in this shard.
+  if (!local.copy.version().known()) return version.known();
+  return supersedes(version, local.copy.version());
+}
+
 std::uint64_t loaded_term(const LocalNode& local) {
   return local.copy.is_as_loaded() && local.engine.report.loaded_append_only ? local.copy.version().term : 0;
 }

@@ -82,5 +82,6 @@ std::uint64_t candidate_offset(const LocalNode& local);
 
 // A remote replica takes over only during a switchover, while the log lists it as having the confirmed writes.
 bool is_too_far_to_take_over(const LocalNode& local, const NodeId& node);
+bool has_newer_remote_copy(const LocalNode& local, const NodeId& node, const DataVersion& version);
 
 }  // namespace vswim::core

@@ -30,14 +30,6 @@ std::optional<ShardId> repeated_takeover(const LocalNode& local, const Founding&
   return std::nullopt;
 }
 
-// A repeated takeover also outranks the claims that an earlier founder makes while it is cut off.
-contract::Batch claim_inherited_slots(const LocalNode& local, const Founding& founding) {
-  return slot_batch(local, founding.slots, [&](Slot slot, const SlotEntry& entry) {
-    return SlotEntry{
-        SlotState::active, next_claim(std::max(local.claim_seen(slot), entry.claim) + founding.attempt), {}};
-  });
-}
-
 }  // namespace
 
 void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
@@ -69,9 +61,8 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
 }
 
 void Founder::record(const Founding& founding) {
-  contract::Batch batch{{founding_key(local_.shard()), founding_text(founding), std::nullopt}};
-  if (founding.by_user)
-    batch.push_back(local_.gossip_write(successor_key(founding.of), local_.shard().hex()));
+  contract::Batch batch;
+  add_founding(batch, local_, local_.shard(), founding);
   local_.add_if_changed(batch, intent_key(local_), std::nullopt);
   // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
   operations_.save_gossip(std::move(batch));
@@ -110,14 +101,15 @@ void Founder::name_first_primary() {
       operations_.save_gossip({local_.gossip_write(successor_key(local_.shard()), winner->hex())});
       return uses_.restart.delay_proposals(settings_.lease_ttl);
     }
-    inherited = claim_inherited_slots(local_, *founding);
+    // A repeated takeover also outranks the claims that an earlier founder makes while it is cut off.
+    inherited = claim_batch(local_, founding->slots, founding->attempt);
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
     std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
     // After a restart this server may have less than when it was chosen, so it does not count as elected.
     if (!has_founded_ && VSWIM_RULE(takeover_restart)) {
       uses_.proposer.propose(
           local_.self(), [](const auto&) {}, std::move(inherited));
-      return uses_.restart.delay_proposals(milliseconds(200));
+      return uses_.restart.delay_proposals(Restart::retry_delay);
     }
   }
   uses_.restart.propose_self(std::move(inherited));

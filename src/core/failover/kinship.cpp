@@ -124,6 +124,12 @@ std::optional<ShardId> successor_of(const LocalNode& local, const ShardId& shard
   return std::nullopt;
 }
 
+void add_founding(contract::Batch& batch, const LocalNode& local, const ShardId& shard,
+                  const Founding& founding) {
+  batch.push_back(local.gossip_write(founding_key(shard), founding_text(founding)));
+  if (founding.by_user) batch.push_back(local.gossip_write(successor_key(founding.of), shard.hex()));
+}
+
 std::optional<ShardId> Kinship::winner() const {
   if (const auto shard = winner_by_user()) return shard;
   if (now_ < s_.gives_way_until) return s_.gives_way_to;

@@ -50,5 +50,8 @@ inline std::string successor_key(const ShardId& shard) { return "shard:" + shard
 // The shard that a user has founded in place of this one, or in place of that successor. It also replaces the substitutes of the
 // old shard, as long as one of its servers is alive.
 std::optional<ShardId> successor_of(const LocalNode& local, const ShardId& shard);
+// Adds the gossip writes that record how `shard` was founded.
+void add_founding(contract::Batch& batch, const LocalNode& local, const ShardId& shard,
+                  const Founding& founding);
 
 }  // namespace vswim::core

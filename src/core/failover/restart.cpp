@@ -40,8 +40,7 @@ void Restart::on_elected() {
 }
 
 bool Restart::propose_self(contract::Batch more) {
-  constexpr Duration retry_delay = milliseconds(200);
-  const auto then = [=, this](const auto& done) {
+  const auto then = [this](const auto& done) {
     succeeded(done) ? on_elected() : delay_proposals(retry_delay);
   };
   return proposer_.propose(local_.self(), then, std::move(more));

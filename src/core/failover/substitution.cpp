@@ -120,8 +120,7 @@ void Substitution::on_facts(const NodeId& from, const status::Facts& facts) {
   const bool is_better = other > own || (other == own && from < local_.self());
   // A remote replica never substitutes, but an old file must not replace its copy.
   s_.poll->is_needless |=
-      by_version && local_.is_remote(from) && fitness() == loaded &&
-      (copy_.version().known() ? supersedes(facts.version, copy_.version()) : facts.version.known());
+      by_version && fitness() == loaded && has_newer_remote_copy(local_, from, facts.version);
   // A founder has a lease for a while before it serves, and claims the slots.
   s_.poll->is_needless |= is_better || (facts.lease_ms > 0 && (is_peer || !facts.serves));
 }

@@ -18,10 +18,10 @@ contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const
   return batch;
 }
 
-contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots) {
+contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots, std::uint32_t lead) {
   return slot_batch(local, slots, [&](Slot slot, const SlotEntry& entry) {
     if (state_owns(entry.state)) return entry;
-    return SlotEntry{SlotState::active, next_claim(std::max(local.claim_seen(slot), entry.claim)), {}};
+    return SlotEntry{SlotState::active, next_claim(std::max(local.claim_seen(slot), entry.claim) + lead), {}};
   });
 }
 

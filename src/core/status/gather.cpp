@@ -138,15 +138,17 @@ void add_region_facts(const Components& c, Facts& facts) {
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }
 
-// The word of a serving primary counts most, because news of a switchover takes a while to reach another region. Only the members
-// of a shard still know its home after its primary has been forgotten.
-void add_home(const LocalNode& local, Shard& shard) {
+// The word of a serving primary counts most, because news of a switchover takes a while to reach another region.
+void put_serving_primary_first(Shard& shard) {
   const auto serving = std::ranges::find_if(
       shard.nodes, [](const Node& node) { return node.facts && node.facts->serves && !node.region.empty(); });
-  if (serving != shard.nodes.end()) {
-    std::rotate(shard.nodes.begin(), serving, serving + 1);
-    shard.has_primary = true;
-  }
+  if (serving == shard.nodes.end()) return;
+  std::rotate(shard.nodes.begin(), serving, serving + 1);
+  shard.has_primary = true;
+}
+
+// Only the members of a shard still know its home after its primary has been forgotten.
+void add_home(const LocalNode& local, Shard& shard) {
   shard.home = is_serving(shard) ? shard.primary()->facts->home : local.home_of(shard.id);
   if (shard.home.empty() && shard.word() != nullptr) shard.home = shard.word()->home;
   for (auto& node : shard.nodes) node.is_remote = regions_differ(node.region, shard.home);
@@ -308,6 +310,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     if (const auto* last = c.local.view.global().value(failover_key(id)))
       shard.failover = decode_event(*last);
     if (const auto* last = c.local.view.global().value(dropped_key(id))) shard.dropped = decode_event(*last);
+    put_serving_primary_first(shard);
     add_home(c.local, shard);
     cluster.shards.push_back(std::move(shard));
   }

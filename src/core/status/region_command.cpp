@@ -54,7 +54,7 @@ std::string possible_loss(const RegionPlan& plan, const RegionMove& move, std::i
 std::string unseen_promotion(const Cluster& cluster, const RegionMove& move) {
   const auto is_lost = [&](const Node& node) { return node.region == move.from && !node.facts; };
   const auto has_lost_replica = [&](const Shard& shard) {
-    return shard.slots.any() && std::ranges::any_of(shard.nodes, is_lost);
+    return shard.slots.any() && !shard.is_replaced && std::ranges::any_of(shard.nodes, is_lost);
   };
   if (!move.may_take_over || std::ranges::none_of(cluster.shards, has_lost_replica)) return "";
   return "If you had promoted region " + move.from +
@@ -74,8 +74,7 @@ contract::Batch endorsed_substitutes(const LocalNode& local, const Cluster& clus
     if (!is_serving(shard) || std::ranges::none_of(local.view.members_of(recorded->of), is_lost)) continue;
     Founding founding = *recorded;
     founding.by_user = true;
-    batch.push_back(local.gossip_write(founding_key(shard.id), founding_text(founding)));
-    batch.push_back(local.gossip_write(successor_key(founding.of), shard.id.hex()));
+    add_founding(batch, local, shard.id, founding);
   }
   return batch;
 }
