@@ -137,6 +137,41 @@ def test_a_switchover_there_and_back_needs_no_full_sync_and_loses_nothing():
         check(reader.oldest_ms < BOUND_MS, f"an answer was {reader.oldest_ms} ms old")
 
 
+def test_the_new_home_confirms_writes_without_the_former_one():
+    with TwoRegions(3, 3, CONFIRMED).assemble() as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        with NumberedWriter(cluster, "key") as writer:
+            writer.wait_for_writes()
+            for server in east:
+                server.call("CONFIG", "SET", "masterauth", "wrong")
+            move(west[0], "SWITCHOVER")
+            writer.wait_for_writes()
+            wait_until(lambda: info(west.primary())["swim_automatic_failover"] == "yes", "west has the votes", LIMIT_S)
+            west.primary().kill()
+            writer.wait_for_writes()
+        equal(writer.first_missing(west.primary()), None, "the first lost write")
+
+
+def test_a_region_is_removed():
+    with TwoRegions(2, 2).form(shards=1) as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_ok()
+        scale(east[0], "--shards", 1)
+        keys = load_keys(cluster.addresses, 100)
+        move(east[0], "SWITCHOVER")
+        for server in cluster:
+            cluster.wait_homes(east)
+            server.config["swim.replicas"] = 1
+            server.terminate()
+            server.wait_exit(LIMIT_S)
+            server.start()
+        cluster.wait_homes(east)
+        scale(east[0], "--drain", *map(address_text, west))
+        cluster.kill(west)
+        settles(lambda: check_served(east, keys, 1))
+
+
 def test_a_switchover_is_undone_at_once():
     with TwoRegions(3, 3, {"swim.lease-ttl-ms": 5000}).assemble() as cluster:
         cluster.wait_homes(cluster.east)
@@ -358,6 +393,44 @@ def test_an_old_file_neither_substitutes_nor_undoes_a_deletion():
             server.start()
         wait_until(lambda: "another region has newer data" in primary.log(), "the primary stays down", LIMIT_S)
         equal(remote.call("DBSIZE"), 0, "the keys of the remote replica")
+
+
+def test_a_file_from_before_a_promotion_does_not_replace_a_remote_copy():
+    with TwoRegions(1, 3, {"save": '""'}).assemble() as cluster:
+        (remote,), west = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: remote.call("SET", "key", "old"), "a write")
+        cluster.wait_replicated()
+        cluster.save()
+        old_files = {server: (server.folder / "dump.rdb").read_bytes() for server in west}
+        remote.lose()
+        move(west[0], *PROMOTE)
+        wait_until(lambda: west.primary().call("SET", "key", "new"), "a write", LIMIT_S)
+        remote.start()
+        cluster.wait_homes(west)
+        primary = west.primary()
+        cluster.kill(west)
+        for server in west:
+            (server.folder / "dump.rdb").write_bytes(old_files[server])
+        (primary.folder / "dump.rdb").unlink()  # Only an empty primary lets the replicas stand with such files.
+        west.start()
+        primary.runs_longer_than(8, "its replicas have had the time to take over")
+        wait_for_status(primary, f"{remote.port} CLUSTER FAILOVER FORCE")
+        remote.call("CLUSTER", "FAILOVER", "FORCE")
+        equal(wait_until(lambda: remote.call("GET", "key"), "the remote copy is served", LIMIT_S), "new", "the key")
+
+
+def test_the_status_says_how_to_close_a_slot_that_was_moving_to_a_lost_region():
+    with TwoRegions(1, 2) as cluster:
+        lost, source, copy = cluster
+        cluster.assemble([source], [lost, copy]).wait_homes(cluster.east, cluster.west)
+        lost.call("CLUSTER", "SETSLOT", 0, "IMPORTING", source.id())
+        source.call("CLUSTER", "SETSLOT", 0, "MIGRATING", lost.id())
+        lost.lose()
+        move(source, *PROMOTE)
+        wait_for_status(source, "slots 0 accept no new keys", f"{source.port} CLUSTER SETSLOT <slot> STABLE")
+        source.call("CLUSTER", "SETSLOT", 0, "STABLE")
+        equal(wait_until(lambda: source.call("SET", tag_of(0), "value"), "a write"), "OK", "the reply")
 
 
 def test_forgotten_servers_do_not_form_their_shard_again():
