@@ -72,8 +72,8 @@ tolerations: []
 priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
-# A primary waits up to 60 s for a replica that is still syncing, after up to 60 s for its own append-only file or,
-# without volumes, for a replica to connect.
+# A deleted pod first waits for its append-only file or, if it has no volume and the only copy of a shard, for a replica to connect.
+# That wait may take all but 90 s of this period, and at least 60 s. A primary then waits up to 60 s for a replica to finish its sync.
 terminationGracePeriodSeconds: 150
 clusterDomain: cluster.local
 

@@ -95,7 +95,7 @@ spec:
                 # A server refuses to end while it writes its first append-only file, and Kubernetes asks it only once.
                 command:
                   - timeout
-                  - "60"
+                  - {{ sub .Values.terminationGracePeriodSeconds 90 | max 60 | quote }}
                   - sh
                   - -c
                   - |
