@@ -153,8 +153,9 @@ void Founder::join_winner() {
   uses_.relocation.join(*winner, [=, this, loss = loss_by_joining(*winner), old = local_.shard(),
                                   was_last = local_.only_member()] {
     if (loss) uses_.discarded.report(*loss, published_for);
-    // The record of the old shard's founding stays if later shards are related through it.
-    if (was_last && !local_.lineage.has_heirs(old)) gossip_.delete_register(founding_key(old));
+    // The record of the old shard's founding stays if later shards are related through it, or a new member needs it.
+    if (was_last && !has_other_members(local_, old) && !local_.lineage.has_heirs(old))
+      gossip_.delete_register(founding_key(old));
   });
 }
 

@@ -18,13 +18,19 @@ bool is_serving_shard(const LocalNode& local, const ShardId& shard) {
   return shard != local.shard() && primary && local.view.is_alive(*primary) && local.slots_of(shard).any();
 }
 
+bool has_other_members(const LocalNode& local, const ShardId& shard) {
+  return std::ranges::any_of(local.view.members_of(shard),
+                             [&](const NodeId& node) { return node != local.self(); });
+}
+
 void Relocation::join(const ShardId& shard, std::function<void()> on_arrival) {
   next_try_ = now_ + move_interval;
   auto then = [this, shard, old = local_.shard(), was_last = local_.only_member(),
                on_arrival = std::move(on_arrival)](const contract::Completed& done) {
     next_try_ = now_ + move_interval;
     if (succeeded(done)) {
-      if (was_last) gossip_.delete_shard(old);
+      // Another node may have joined the old shard while this one was leaving.
+      if (was_last && !has_other_members(local_, old)) gossip_.delete_shard(old);
       home_.reset();
       return on_arrival ? on_arrival() : void();
     }

@@ -28,5 +28,6 @@ class Relocation : Component {
 bool shard_is_empty(const LocalNode& local);  // It has no slots, and none are on their way.
 bool is_serving_shard(const LocalNode& local,
                       const ShardId& shard);  // It is another one, with slots and a live primary.
+bool has_other_members(const LocalNode& local, const ShardId& shard);
 
 }  // namespace vswim::core
