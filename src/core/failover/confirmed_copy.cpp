@@ -23,6 +23,17 @@ std::set<NodeId> others_listed(const LocalNode& local) {
   return listed;
 }
 
+// A former home that is no longer listed cannot take over, so the home moves in the same entry. The rules for remote copies then
+// protect its data if the new home restarts.
+contract::Batch list_batch(const LocalNode& local, const InSyncList& list) {
+  contract::Batch batch{local.log_write(in_sync_key, in_sync_text(list))};
+  const auto is_at_home = [&](const NodeId& node) { return local.region_of(node) == local.log.home(); };
+  if (regions_differ(local.settings.region, local.log.home()) &&
+      std::ranges::none_of(list.nodes, is_at_home) && VSWIM_RULE(region_home_follows_list))
+    batch.push_back(local.log_write(home_key, local.settings.region));
+  return batch;
+}
+
 void ConfirmedCopy::step() {
   constexpr Duration report_interval = milliseconds(20);
   for (const auto& node : others_listed(local_)) {

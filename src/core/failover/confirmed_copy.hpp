@@ -46,5 +46,6 @@ bool can_keep(const LocalNode& local, const NodeId& node);
 bool may_be_listed(const LocalNode& local, const NodeId& node);
 bool is_listed(const LocalNode& local);
 std::set<NodeId> others_listed(const LocalNode& local);
+contract::Batch list_batch(const LocalNode& local, const InSyncList& list);
 
 }  // namespace vswim::core

@@ -127,7 +127,7 @@ InSyncList Confirmer::next_list(const std::set<NodeId>& wanted) const {
 
 bool Confirmer::propose(const InSyncList& list) {
   if (!local_.is_named() || log_.primaryship()->fenced) return false;
-  contract::Batch batch{local_.log_write(in_sync_key, in_sync_text(list))};
+  auto batch = list_batch(local_, list);
   if (VSWIM_UNIT_RULE(in_sync_renews)) batch.push_back(proposer_.name(local_.self()));
   return proposer_.propose(std::move(batch), [this](const contract::Completed& done) {
     s_.is_in_doubt |= done.outcome == contract::Outcome::unknown;

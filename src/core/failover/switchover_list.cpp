@@ -16,8 +16,7 @@ std::optional<contract::Batch> SwitchoverList::prepare(const HandOverOffer& offe
   InSyncList list{{replicas.begin(), replicas.end()}};
   list.nodes.insert(local_.self());
   std::erase_if(replicas, [&](const NodeId& node) { return poll_->caught_up.contains(node); });
-  if (replicas.empty() || !VSWIM_RULE(region_switchover_list))
-    return contract::Batch{local_.log_write(in_sync_key, in_sync_text(list))};
+  if (replicas.empty() || !VSWIM_RULE(region_switchover_list)) return list_batch(local_, list);
   if (clock_.due(poll_->deadline)) return contract::Batch{};
   if (clock_.every(request_interval, poll_->next_request)) {
     for (const auto& node : replicas) out_.send(node, LinkQuestion{local_.shard()});
