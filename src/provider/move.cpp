@@ -96,7 +96,9 @@ void Provider::State::advance_move(Instant now) {
       }
       [[fallthrough]];
     case PendingMove::Step::enter_new:
-      if (now >= move->give_up) {
+      // A node that can still return to its old shard does not wait for one whose members have all died.
+      if (now >= move->give_up ||
+          (move->ticket && !move->left_old && shard_members(record.move.target).empty())) {
         undo_move(now, move->refusal.empty() ? "the shard did not answer" : move->refusal);
       } else if (now >= move->next_try) {
         ask_new_shard(now);

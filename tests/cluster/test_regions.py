@@ -153,6 +153,51 @@ def test_the_new_home_confirms_writes_without_the_former_one():
         equal(writer.first_missing(west.primary()), None, "the first lost write")
 
 
+def test_a_new_home_that_restarts_during_a_switchover_does_not_overwrite_the_former_one():
+    with TwoRegions(3, 2, CONFIRMED | {"save": '""'}).assemble() as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        for value in ("old", "new"):
+            cluster.save()
+            wait_until(lambda: east.primary().call("SET", "key", value), "a write")
+            cluster.wait_replicated()
+        west[0].call("CLUSTER", "FAILOVER")
+        wait_until(lambda: info(west.primary())["swim_home_region"] == info(east[1])["swim_home_region"], "the home has moved")
+        cluster.kill(west)
+        west.start()
+        wait_for_status(east[0], "its newest available copy is in region east")
+        east[0].call("CLUSTER", "FAILOVER", "FORCE")
+        equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves", LIMIT_S), "new", "the key")
+
+
+def test_a_switchover_does_not_count_a_replica_without_a_link():
+    with TwoRegions(2, 2, CONFIRMED).assemble() as cluster:
+        cluster.wait_homes(cluster.east)
+        successor, unlinked = cluster.west
+        unlinked.call("CONFIG", "SET", "masterauth", "wrong")
+        unlinked.call("CLIENT", "KILL", "TYPE", "MASTER")
+        wait_for_status(successor, "NO LINK")
+        check_refusal(successor, ["SWITCHOVER"], "too few replicas in west")
+
+
+def test_a_promotion_is_repeated_after_the_promoted_server_has_died():
+    with TwoRegions(1, 4) as cluster:
+        home, promoted, survivor, *others = cluster
+        cluster.assemble([home, promoted, survivor], others).wait_homes(cluster.east, cluster.west)
+        wait_until(lambda: home.call("SET", tag_of(0), "value"), "a write")
+        cluster.wait_replicated()
+        node = promoted.id()
+        survivor.stop()
+        home.lose()
+        move(promoted, *PROMOTE)
+        wait_until(lambda: 0 in others[0].nodes()[node].slots(), "the promotion is known", LIMIT_S)
+        promoted.lose()
+        survivor.cont()
+        wait_for_status(survivor, "continue with a copy from before the takeover")
+        move(survivor, *PROMOTE)
+        equal(wait_until(lambda: survivor.call("GET", tag_of(0)), "the older copy is served", LIMIT_S), "value", "the key")
+
+
 def test_a_region_is_removed():
     with TwoRegions(2, 2).form(shards=1) as cluster:
         east, west = cluster.east, cluster.west

@@ -130,6 +130,24 @@ std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) con
   return age == Age::equal || event.bytes == 0 ? std::nullopt : std::optional(event);
 }
 
+void Founder::on_facts(const NodeId& from) {
+  if (view_.member(from)->shard != uses_.kinship.winner()) return;
+  heard_from_ = view_.member(from)->shard;
+  heard_at_ = now_;
+}
+
+// Gossip may list the servers of a shard as alive after they have died. A node that leaves for such a shard ends up in none.
+bool Founder::has_just_answered(const ShardId& shard) {
+  constexpr Duration interval = milliseconds(200);
+  if (heard_from_ == shard && now_ < heard_at_ + interval) return true;
+  if (clock_.every(interval, next_request_)) {
+    for (const auto& node : view_.members_of(shard)) {
+      if (view_.is_alive(node)) out_.ask_for_facts(node);
+    }
+  }
+  return false;
+}
+
 void Founder::join_winner() {
   if (log_.primaryship() && !operations_.is_moving_node()) uses_.policy.keep_enabled(false);
   const auto winner = uses_.kinship.winner();
@@ -142,6 +160,7 @@ void Founder::join_winner() {
   if (!uses_.relocation.is_ready() || published == nullptr || !published->primary ||
       !view_.primary_of(*winner))
     return;
+  if (VSWIM_RULE(takeover_winner_answers) && !has_just_answered(*winner)) return;
   out_.warn(local_.name_of(*winner) +
             (by_user ? " was created in place of this one by CLUSTER FAILOVER TAKEOVER"
                      : " serves in place of this one (swim.serve-without-majority)") +

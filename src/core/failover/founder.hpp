@@ -30,15 +30,19 @@ class Founder : Component {
   void found(bool by_user, const std::optional<SlotSet>& chosen_slots = {});
   void name_first_primary();  // of a new shard, whether it replaces another or not
   void join_winner();
+  void on_facts(const NodeId& from);
 
  private:
   std::optional<status::Event> loss_by_joining(const ShardId& winner) const;
   void record(const Founding& founding);
   void resume_after_restart();
+  bool has_just_answered(const ShardId& shard);
 
   Uses uses_;
   bool has_founded_ = false;  // by this process
   bool has_resumed_ = false;
+  ShardId heard_from_;
+  Instant heard_at_ = Instant::long_ago(), next_request_{};
 };
 
 }  // namespace vswim::core

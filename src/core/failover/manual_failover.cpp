@@ -44,6 +44,8 @@ Reply ManualFailover::take_over_alone() {
 Reply ManualFailover::start(Mode mode) {
   constexpr Duration timeout = seconds(5);  // as in a native cluster
   const bool is_forced = mode != Mode::planned;
+  if (mode == Mode::takeover && operations_.is_moving_node())
+    return Reply::error("TRYAGAIN this node is trying to join another shard, which takes at most 30 s");
   if (is_forced && uses_.restart.resume_by_force()) return Reply::ok();
   if (!local_.is_replica_role()) {
     if (mode == Mode::takeover && !local_.leased()) return take_over_alone();

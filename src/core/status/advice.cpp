@@ -194,6 +194,21 @@ std::string remedy_of_stranded(const Cluster& cluster, const Shard& shard) {
   return "complete the move, which transfers no keys: " + setslot(taker, "NODE " + taker.id.hex());
 }
 
+// The servers of a replaced shard wait for its successor, even if that has failed before they could join it.
+std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down) {
+  for (const auto& old : cluster.shards) {
+    if (!old.successor || old.is_replaced || (&old != &down && old.successor != down.id)) continue;
+    const Node* survivor = best_survivor(old, true);
+    if (survivor == nullptr) continue;
+    const auto successor = std::ranges::find(cluster.shards, *old.successor, &Shard::id);
+    return (successor == cluster.shards.end() ? "the server that took over has been forgotten; "
+                                              : start_again(successor->nodes.front().address) +
+                                                    "; only if it and its replicas are lost for good, ") +
+           "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
+  }
+  return std::nullopt;
+}
+
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   if (finding.cause == Cause::stranded) return remedy_of_stranded(cluster, shard);
@@ -223,6 +238,7 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
                 : "; if it is lost for good, promote the replica with the data that it has: ") +
            command_of(*waiting);
   }
+  if (auto remedy = remedy_of_lost_successor(cluster, shard)) return std::move(*remedy);
   switch (finding.cause) {
     case Cause::failing_over: return "the failover takes about a second, so look again shortly";
     case Cause::writes_refused: return remedy_of_refusal(cluster, finding, *shard.primary());

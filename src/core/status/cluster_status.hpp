@@ -35,9 +35,10 @@ struct Shard {
   std::vector<Node> nodes;  // the primary first, if there is one
   bool has_primary = false;
   std::string home;
-  bool is_replaced = false;       // by a takeover, whose founder is alive
-  std::optional<Event> failover;  // the last one
-  std::optional<Event> dropped;   // the last writes that a server lost when it gave way to this shard
+  std::optional<ShardId> successor;  // A takeover has created that shard in place of this one.
+  bool is_replaced = false;          // The successor has a live member.
+  std::optional<Event> failover;     // the last one
+  std::optional<Event> dropped;      // the last writes that a server lost when it gave way to this shard
 
   const Node* primary() const { return has_primary ? &nodes.front() : nullptr; }
   // Who knows most of the shard's log: its leader, else its primary, else anybody who answered.

@@ -152,8 +152,6 @@ void add_home(const LocalNode& local, Shard& shard) {
   shard.home = is_serving(shard) ? shard.primary()->facts->home : local.home_of(shard.id);
   if (shard.home.empty() && shard.word() != nullptr) shard.home = shard.word()->home;
   for (auto& node : shard.nodes) node.is_remote = regions_differ(node.region, shard.home);
-  const auto successor = successor_of(local, shard.id);
-  shard.is_replaced = successor && local.has_live_member(*successor);
 }
 
 std::vector<NodeId> ids_of(std::string_view text) {
@@ -289,6 +287,8 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     Shard shard;
     shard.id = id;
     shard.slots = slots[id];
+    shard.successor = successor_of(c.local, id);
+    shard.is_replaced = shard.successor && c.local.has_live_member(*shard.successor);
     const auto primary = c.local.view.primary_of(id);
     shard.has_primary = primary.has_value();
     for (const auto& member : members)
@@ -297,7 +297,8 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
       node.arbiter = c.local.says(node.id, &NodeInfo::arbiter);
       if (node.arbiter && shard.slots.any())
         cluster.warnings.push_back(node.address + " " + std::string(arbiter_with_data));
-      const bool is_left_out = cluster.policy.has_one_shard && has_slots && shard.slots.none();
+      const bool is_left_out =
+          cluster.policy.has_one_shard && has_slots && shard.slots.none() && !shard.successor;
       if (is_left_out && node.facts && node.facts->keys > 0 && c.local.settings.follow.empty())
         cluster.warnings.push_back(node.address +
                                    " serves nothing, because it has keys that are not the set's; it becomes "

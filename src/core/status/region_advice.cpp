@@ -64,7 +64,8 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
     return age == Age::equal || age == Age::newer;
   };
   if (copy == nullptr) return advice_on_silent_copy(cluster, shard);
-  const Node* restarted = shard.has_primary && shard.primary()->facts ? shard.primary() : nullptr;
+  const Node* restarted =
+      shard.has_primary && shard.primary()->facts && !shard.primary()->is_remote ? shard.primary() : nullptr;
   if (restarted != nullptr ? has_as_much(*restarted) : std::ranges::any_of(shard.nodes, has_as_much))
     return std::nullopt;
   return Advice{shard_name(cluster, shard) + " is down: its newest available copy is in region " +
@@ -156,7 +157,7 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
                                      Cause::failing_over};
     const bool has_quorum = std::ranges::count(with_quorum, finding.cause) > 0 && shard.word() != nullptr &&
                             shard.word()->majority;
-    return has_quorum ? advice_on_older_home(cluster, shard) : std::nullopt;
+    return has_quorum && !shard.successor ? advice_on_older_home(cluster, shard) : std::nullopt;
   }
   if (finding.cause != Cause::no_failover && finding.cause != Cause::no_witness) return std::nullopt;
   const char* missing =

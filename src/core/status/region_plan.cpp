@@ -21,10 +21,14 @@ bool can_be_handed_to(const Node& node, const std::string& region) {
 
 // Only replicas at home confirm writes, but all of them count for min-replicas-to-write.
 bool would_refuse_writes(const Shard& shard, const Node& successor) {
-  const auto confirms = [&](const Node& node) {
-    return &node != &successor && node.region == successor.region && node.facts && !node.no_failover;
+  // A replica that cannot follow the present primary is not expected to follow the next one.
+  const auto follows = [&](const Node& node) {
+    return &node != &successor && node.facts &&
+           (!is_serving(shard) || node.facts->serves || node.facts->in_sync);
   };
-  const auto follows = [&](const Node& node) { return &node != &successor && node.facts; };
+  const auto confirms = [&](const Node& node) {
+    return follows(node) && node.region == successor.region && !node.no_failover;
+  };
   return std::cmp_less(std::ranges::count_if(shard.nodes, confirms), successor.facts->confirming_replicas) ||
          std::cmp_less(std::ranges::count_if(shard.nodes, follows), successor.facts->replicas_needed);
 }
@@ -109,18 +113,40 @@ std::string newer_copy(const Shard& shard, const Node& successor) {
              : "may have a newer copy that " + loading->address + " is still loading";
 }
 
+// Its servers do not accept another promotion until the successor's have been declared failed.
+bool awaits_silent_successor(const Cluster& cluster, const Shard& shard) {
+  return shard.is_replaced && shard.word() != nullptr &&
+         std::ranges::any_of(cluster.shards, [&](const Shard& other) {
+           return other.id == shard.successor && other.word() == nullptr;
+         });
+}
+
 std::string why_no_move(const Shard& shard, const RegionMove& move) {
   if (is_serving(shard)) return "has no replica in " + move.to + " that is in sync and could accept writes";
   if (move.may_take_over) return "has no usable copy in " + move.to;
   return "has no primary that answers and serves";
 }
 
+// If a promoted server has died before the others could join it, the next promotion gets the slots that it has claimed.
+void take_slots_from_lost_successors(Cluster& cluster, const RegionMove& move) {
+  for (auto& shard : cluster.shards) {
+    if (!shard.successor || shard.is_replaced || !is_to_move(cluster, shard, move)) continue;
+    const auto lost = std::ranges::find(cluster.shards, *shard.successor, &Shard::id);
+    if (lost != cluster.shards.end() && best_copy(shard, move.to) != nullptr)
+      shard.slots |= std::exchange(lost->slots, {});
+  }
+}
+
 }  // namespace
 
-RegionPlan plan_move(const Cluster& cluster, const RegionMove& move) {
+RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
+  take_slots_from_lost_successors(cluster, move);
   RegionPlan plan;
   std::vector<std::pair<const Shard*, const Facts*>> copies;
   for (const auto& shard : cluster.shards) {
+    if (move.may_take_over && awaits_silent_successor(cluster, shard))
+      plan.obstacles.push_back("the server that was promoted in place of " + shard.nodes.front().address +
+                               " does not answer, so try again in 10 s");
     if (!has_slots(shard) || shard.is_replaced || !is_to_move(cluster, shard, move)) continue;
     const bool takes_over = move.may_take_over && !is_serving(shard);
     const Node* successor = takes_over          ? best_copy(shard, move.to)
@@ -138,8 +164,9 @@ RegionPlan plan_move(const Cluster& cluster, const RegionMove& move) {
     }
     const bool lacks_replicas = would_refuse_writes(shard, *successor);
     if (lacks_replicas && !move.may_take_over) {
-      plan.obstacles.push_back(name + " has too few replicas in " + move.to +
-                               " for swim.min-sync-replicas or min-replicas-to-write");
+      plan.obstacles.push_back(
+          name + " has too few replicas in " + move.to +
+          " for swim.min-sync-replicas or min-replicas-to-write, or they are not in sync");
       continue;
     }
     const auto age_ms = successor->facts->age_ms;

@@ -27,6 +27,6 @@ struct RegionPlan {
   SlotSet moving_slots;                     // Their keys may be missing, whatever their age.
 };
 
-RegionPlan plan_move(const Cluster& cluster, const RegionMove& move);
+RegionPlan plan_move(Cluster cluster, const RegionMove& move);
 
 }  // namespace vswim::core::status

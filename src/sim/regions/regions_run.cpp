@@ -115,8 +115,9 @@ class RegionsRun {
                        &RegionsRun::switch_over,      &RegionsRun::restart_home,
                        &RegionsRun::promote,          &RegionsRun::interrupt_switchover};
     if (has_double_faults())
-      events.insert(events.end(), {&RegionsRun::outdate_home, &RegionsRun::repeat_promotion,
-                                   &RegionsRun::outdate_home, &RegionsRun::repeat_promotion});
+      events.insert(events.end(),
+                    {&RegionsRun::outdate_home, &RegionsRun::repeat_promotion, &RegionsRun::outdate_home,
+                     &RegionsRun::repeat_promotion, &RegionsRun::lose_new_home, &RegionsRun::lose_new_home});
     for (const auto end = cluster_.now() + settings_.safety;
          cluster_.now() < end && cluster_.oracle().violations.empty();) {
       began_ = cluster_.now();
@@ -235,6 +236,32 @@ class RegionsRun {
       ledger_.expect_writes(began_, confirmed, "an interrupted switchover");
   }
 
+  // The new home crashes during a switchover. It either restarts with older files, or stays down.
+  void lose_new_home(NodeIndex primary) {
+    const ShardId shard = cluster_.shard_of(primary);
+    const Region to = 1 - region_of(primary);
+    const auto new_home = members(shard, to);
+    const WorldTime asked = cluster_.now();
+    const bool restarts = rng_.below(2) == 0;
+    const auto is_served = [&] {
+      return served_slots(sides_[0]) + served_slots(sides_[1]) == core::slot_count;
+    };
+    ledger_.checks_reads = restarts;
+    cluster_.call(any_of(new_home), {"FAILOVER"});
+    cluster_.run_for(up_to(milliseconds(1'500)));
+    for (const auto node : restarts ? new_home : sides_[to]) cluster_.crash(node);
+    if (restarts) {
+      for (const auto node : new_home) cluster_.restart(node, {.exact_data = false, .loading = {}});
+    }
+    cluster_.run_for(seconds(15));
+    if (!is_served() && restarts) cluster_.call(primary, {"FAILOVER", "FORCE"});
+    if (!is_served() && !restarts) cluster_.call(primary, {"REGION", "PROMOTE", "FROM", region_names[to]});
+    if (!cluster_.wait_until(is_served, seconds(8)))
+      violate("liveness", "the former home cannot take over again");
+    if (settle("the loss of a new home")) ledger_.expect_writes(began_, asked, "the loss of a new home");
+    ledger_.checks_reads = true;
+  }
+
   // If the shard waits, its operator chooses the remote copy.
   void recover_home(const ShardId& shard, Region home) {
     if (cluster_.wait_until([&] { return cluster_.primary_of(shard).has_value(); }, seconds(8))) {
@@ -267,7 +294,7 @@ class RegionsRun {
     if (settle("an outdated home")) ledger_.expect_writes(began_, replicated, "an outdated home");
   }
 
-  // The first successor crashes before it serves, and returns after another one has been promoted.
+  // The first successor crashes before others join it, and returns after another one has been promoted.
   void repeat_promotion(NodeIndex primary) {
     const Region lost = region_of(primary);
     const ShardId shard = cluster_.shard_of(primary);
@@ -281,7 +308,13 @@ class RegionsRun {
       return violate("liveness", "no replica is promoted");
     const NodeIndex first = *std::ranges::find_if(copies, has_left),
                     other = *std::ranges::find_if_not(copies, has_left);
-    cluster_.run_for(up_to(milliseconds(600)));
+    const bool has_served = rng_.below(3) == 0;
+    if (has_served) {  // The others learn of its slots only after its death.
+      for (const auto node : copies) {
+        if (node != first) cluster_.stop(node, seconds(2));
+      }
+    }
+    cluster_.run_for(has_served ? milliseconds(1'900) : up_to(milliseconds(600)));
     cluster_.crash(first);
     if (rng_.below(3) == 0) {  // It returns at once instead, without its data.
       cluster_.restart(first, {.with_data = false, .exact_data = false, .loading = {}});
@@ -290,10 +323,12 @@ class RegionsRun {
         ledger_.expect_writes(began_, began_ + milliseconds(500), "an interrupted promotion");
       return void(ledger_.checks_reads = true);
     }
-    cluster_.run_for(seconds(10));
+    cluster_.run_for(seconds(has_served ? 30 : 10));
     const WorldTime repeated = cluster_.now();
     cluster_.call(other, command);
     cluster_.run_for(seconds(8));
+    if (served_slots(sides_[1 - lost]) != core::slot_count)
+      violate("liveness", "slots stay down after a repeated promotion");
     cluster_.restart(first);
     cluster_.run_for(seconds(5));
     const WorldTime returned = cluster_.now();
