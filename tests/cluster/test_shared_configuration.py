@@ -484,6 +484,28 @@ def test_the_status_of_a_standby_compares_users():
     wait_until(lambda: "differ in their users" in warnings(first), "a warning")
 
 
+def test_a_primary_that_thaws_answers_no_read_of_a_deleted_user():
+    cluster = Cluster(3, config=SECRET | {"cluster-require-full-coverage": "no"}).start()
+    frozen, *others = cluster
+    cluster.create_small([frozen], [])
+    for server in others:
+        server.call("CLUSTER", "MEET", *frozen.address)
+    cluster.wait_ok()
+    frozen.call("SET", "key", "value")
+    change(frozen, "ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+    deleted = frozen.connect()
+    deleted.call("AUTH", "app", "secret")
+    frozen.stop()
+    time.sleep(1.5)  # The freeze outlasts a lease.
+    wait_until(lambda: others[0].call("SWIM.ALL", "ACL", "DELUSER", "app"), "the user is deleted")
+    thawed_at = time.monotonic()
+    frozen.cont()
+    with contextlib.suppress(OSError):
+        while deleted.ask("GET", "key") != "value":
+            check(time.monotonic() < thawed_at + 30, "the deleted user is disconnected")
+        check(time.monotonic() > thawed_at + 0.5, "the server has answered before it has given up asking the others")
+
+
 @pytest.mark.also_on("8.0")
 @pytest.mark.parametrize("has_lease", [True, False])
 def test_a_replica_that_thaws_answers_no_read_of_a_deleted_user(has_lease):

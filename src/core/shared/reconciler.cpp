@@ -118,12 +118,13 @@ void Reconciler::ask_for_heads() {
 void Reconciler::step() {
   constexpr Duration long_absence = seconds(5);
   if (!store_.is_enabled() || view_.members().empty()) return;
+  const bool is_thawed_primary = local_.is_named() && leased_at_ < now_ - settings_.lease_ttl;
   const bool has_returned = local_.leased() && std::exchange(leased_at_, now_) < now_ - long_absence;
   const bool was_frozen =
       table_.awaits_configuration_from != Instant::long_ago() && now_ >= table_.awaits_configuration_from;
   if ((std::exchange(lapses_, local_.lease.lapses) != local_.lease.lapses || was_frozen) && is_in_use() &&
       VSWIM_RULE(shared_lapse)) {
-    const bool holds_primary = s_.is_catching_up && s_.holds_primary;
+    const bool holds_primary = is_thawed_primary || (s_.is_catching_up && s_.holds_primary);
     catch_up();
     s_.holds_primary = holds_primary;
   }

@@ -1,6 +1,7 @@
 // Fetches the entries that other nodes have and this one lacks. Gossip carries only each node's digest, so equal copies cost no
 // traffic. After a start, a join or a long time without a lease, this node asks the others directly, and clients wait for that.
-// Changes do not wait for a node whose lease has ended. So it also asks after each lapse, but then only a replica holds its clients.
+// Changes do not wait for a node whose lease has ended. So it also asks after each lapse. A primary then holds its clients only
+// if it was frozen, so that a failover is not delayed.
 #pragma once
 
 #include "core/shared/store.hpp"
