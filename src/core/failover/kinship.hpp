@@ -46,7 +46,6 @@ class Kinship : Component {
 
 // A majority gets this long to respond. It may have to wait for a lease to end, and to elect a leader.
 inline Duration time_for_a_majority(const Settings& settings) { return settings.lease_ttl + seconds(1); }
-inline std::string successor_key(const ShardId& shard) { return "shard:" + shard.hex() + ":heir"; }
 // The shard that a user has founded in place of this one, or in place of that successor. It also replaces the substitutes of the
 // old shard, as long as one of its servers is alive.
 std::optional<ShardId> successor_of(const LocalNode& local, const ShardId& shard);

@@ -33,7 +33,10 @@ contract::Batch OwnGossip::deletions(const ShardId& shard,
 }
 
 void OwnGossip::delete_shard(const ShardId& shard) {
-  auto batch = deletions(shard, [](const auto&) { return false; });
+  // Servers of the shard that this one has replaced find the next successor through it.
+  const auto* founding = local_.lineage.founding(shard);
+  const bool is_needed = founding != nullptr && founding->by_user && VSWIM_RULE(takeover_chain);
+  auto batch = deletions(shard, [&](const auto& key) { return is_needed && key == successor_key(shard); });
   if (auto write = local_.gossip_write(status::dropped_key(shard), {}); write.expected)
     batch.push_back(std::move(write));
   if (!batch.empty()) operations_.write_gossip(std::move(batch));

@@ -6,6 +6,9 @@
 
 namespace vswim::core {
 
+// This register names the shard that a takeover has created in place of `shard`.
+inline std::string successor_key(const ShardId& shard) { return "shard:" + shard.hex() + ":heir"; }
+
 class OwnGossip {
  public:
   OwnGossip(const LocalNode& local, Outbox& out, Operations& operations, Waits& waits)
