@@ -21,6 +21,14 @@ class ScalingActions:
     def least_shards(self):
         return min(server.config.get("swim.shards", 0) for server in self.servers)
 
+    def shards_to_keep(self):
+        """Without swim.rebalance, a spare to which the operator has moved a slot remains a shard."""
+        if self.deployment.shards and self.deployment.rebalance == "no":
+            for server in self.running():
+                with contextlib.suppress(OSError, RespError):
+                    return max(self.least_shards(), int(server.cluster_info()["cluster_size"]))
+        return max(self.least_shards(), 1)
+
     def drain_server(self, server):
         configure(server, "swim.drain", "yes")
 
@@ -46,5 +54,5 @@ class ScalingActions:
     def servers_that_can_be_drained(self):
         """There are none unless the others suffice for all shards."""
         staying = [server for server in self.running() if not is_draining(server) and server not in self.arbiters]
-        has_enough = len(staying) >= max(self.least_shards(), 1) * (1 + self.deployment.replicas)
+        has_enough = len(staying) >= self.shards_to_keep() * (1 + self.deployment.replicas)
         return list(filter(is_draining, self.running())) if has_enough else []
