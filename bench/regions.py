@@ -222,7 +222,7 @@ def measure_switchover(options: argparse.Namespace) -> Result:
 def measure_confirmed_switchover(options: argparse.Namespace) -> Result:
     with TwoRegions(3, 3, CONFIRMED).assemble() as cluster:
         cluster.wait_homes(cluster.east)
-        ours = there_and_back(cluster, options.peer_rounds)
+        ours = there_and_back(cluster, options.switchovers)
     return {"regions": ours, "reached": is_quick_and_lossless(ours)}
 
 
@@ -296,7 +296,7 @@ COUNTS = {
     "kills": (100, "kills of the primary"),
     "partitions": (100, "cuts of the link"),
     "get-rounds": (3, "counts of instructions on each side"),
-    "peer-rounds": (10, "kills without regions, native switchovers, and confirmed ones there and back"),
+    "peer-rounds": (10, "kills without regions, and native switchovers"),
 }
 
 
