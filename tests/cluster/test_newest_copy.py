@@ -255,6 +255,24 @@ def test_a_restarted_primary_waits_for_a_replica_that_is_loading():
         wait_until(lambda: replica.ask("DBSIZE") == 100 and primary.ask("DBSIZE") == 100, "both have the keys", 120)
 
 
+@pytest.mark.parametrize("older_is", ["primary", "replica"])
+def test_a_replica_is_awaited_before_it_can_report_that_it_is_loading(older_is):
+    """The dump takes 12 s to load, and is too small for the server to process any events meanwhile."""
+    with Cluster(3) as cluster:
+        data = DataSet(3, 0, config=DUMPS | {"swim.core-stall-limit-ms": 60_000}, of=cluster.servers).start()
+        primary, (newer, other) = data.primary(), data.replicas()
+        older = primary if older_is == "primary" else other
+        write(data, "SET", 0, "old")
+        older.call("SAVE")
+        write(data, "MSET", *(word for number in range(12) for word in (number, "new")))
+        newer.call("SAVE")
+        cluster.kill()
+        newer.config["key-load-delay"] = 1_000_000
+        for server in (newer, older):
+            server.start(wait=False)
+        wait_until(lambda: newer.ask("DBSIZE") == 12 and older.ask("DBSIZE") == 12, "both have the keys", 120)
+
+
 def test_a_dump_from_before_the_first_replica_gives_way():
     with Cluster(3).start() as cluster:
         primary, replica, other = cluster

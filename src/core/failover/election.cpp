@@ -8,8 +8,6 @@ namespace vswim::core {
 namespace {
 
 constexpr Duration exchange_timeout = milliseconds(80);
-constexpr Duration file_exchange_timeout =
-    seconds(5);  // as long as a restarted primary waits for a silent replica
 constexpr Duration retry_delay = milliseconds(200);
 
 bool is_lost(const ClusterView& view, const NodeId& node) {
@@ -52,7 +50,8 @@ void Election::begin(const NodeId& lost) {
 }
 
 void Election::exchange() {
-  s_.phase = Exchanging{now_, clock_.in(copy_.is_as_loaded() ? file_exchange_timeout : exchange_timeout)};
+  s_.phase =
+      Exchanging{now_, clock_.in(copy_.is_as_loaded() ? silence_timeout(local_, true) : exchange_timeout)};
 }
 
 // A silent peer counts with the offset that it last published, but only for one turn, so that it cannot block the others.
@@ -160,7 +159,7 @@ void Election::step() {
   if (exchanging == nullptr) return;
   const Instant since = exchanging->since;
   if (copy_.is_as_loaded() && peer_is_loading_files(local_))
-    exchanging->deadline = clock_.in(file_exchange_timeout);
+    exchanging->deadline = clock_.in(silence_timeout(local_, true));
   // A replica that was cut off may still take the remote ones for failed.
   const auto is_awaited = [&](const NodeId& peer) {
     if (peer == local_.self() || peer == s_.deposed || uses_.offsets.answer(peer, since) != nullptr)

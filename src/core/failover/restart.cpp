@@ -7,7 +7,7 @@ namespace vswim::core {
 
 namespace {
 
-constexpr Duration silence_timeout = seconds(5), promise_timeout = seconds(20);
+constexpr Duration promise_timeout = seconds(20);
 constexpr Duration membership_delay = milliseconds(500);  // before it believes that there is nobody to ask
 
 // Another shard's data counts for nothing. Offsets may have started again since an append-only file of an earlier term was
@@ -115,11 +115,15 @@ RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& pe
   const auto has = came_back_with(local_);
   const auto keepers = holders();
   const auto is_silent = [&](const NodeId& node) { return !s_.responses.contains(node); };
+  const bool awaits_live_peer =
+      !has_everything(local_) && std::ranges::any_of(peers, [&](const NodeId& node) {
+        return is_silent(node) && view_.is_peer(node) && view_.is_alive(node);
+      });
   RestartView view{has.keys,
                    has.loaded.offset,
                    {},
                    static_cast<std::size_t>(std::ranges::count_if(peers, is_silent)),
-                   now_ >= asking.since + silence_timeout,
+                   now_ >= asking.since + silence_timeout(local_, awaits_live_peer),
                    VSWIM_RULE(in_sync_restart) && std::ranges::any_of(keepers, is_silent)};
   for (const auto& peer : peers) {
     if (is_silent(peer)) continue;

@@ -27,6 +27,7 @@ class Restart : Component {
   bool may_propose() const { return clock_.due(propose_at_); }
 
   bool may_serve() const { return holds<Serving>(s_.phase); }
+  bool is_asking() const { return holds<Asking>(s_.phase); }
   // This primary has nothing, and the server that asks it for a sync may have data.
   bool would_wipe(const ServerAddress& server) const;
   std::vector<NodeId> awaited_holders() const;  // of confirmed writes, who have not responded

@@ -86,4 +86,8 @@ bool peer_is_loading_files(const LocalNode& local) {
   return VSWIM_RULE(loading_peers) && std::ranges::any_of(local.reachable_peers(), is_loading);
 }
 
+Duration silence_timeout(const LocalNode& local, bool is_peer_alive) {
+  return seconds(5) + (is_peer_alive ? local.settings.core_stall_limit : Duration{});
+}
+
 }  // namespace vswim::core

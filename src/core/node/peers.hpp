@@ -21,4 +21,8 @@ std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Mem
 // A server that is loading its files does not know yet what it has. A node that has only a file itself waits for it.
 bool peer_is_loading_files(const LocalNode& local);
 
+// How long a node that has only a file waits for a peer that does not respond. A starting server can report that it is loading
+// only after it has read the first 2 MB. So a peer that is alive also gets the time for which a main thread may be silent.
+Duration silence_timeout(const LocalNode& local, bool is_peer_alive);
+
 }  // namespace vswim::core

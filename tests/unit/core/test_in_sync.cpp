@@ -105,7 +105,7 @@ struct Node {
     engine.offset = 100;
     engine.keys = 1;
     log_says("primaryship", self.hex());
-    run_for(seconds(8));  // it asks the others first, who say nothing, and has the log name it anew
+    run_for(seconds(18));  // it asks the others first, who say nothing, and has the log name it anew
     granted();
     REQUIRE(core.routing().primary_here);
   }
