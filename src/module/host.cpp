@@ -214,7 +214,6 @@ void Host::after_beat() {
   access_.users_changed();  // other modules may change them unseen
   close_logged_out_clients(api_, ctx_);
   engine_.mark_aof();
-  if (actions_.empty() && !cluster_.somebody_waits()) engine_.retry_link();  // REPLICAOF ends every wait.
   tend_sidecar(now);
   sidecar_.lend_connections();
   const bool idle = engine_.keys() == reported_.keys && now < core_.routing().lease_until;
@@ -248,6 +247,9 @@ void Host::work(Instant now) {
       confirmations_.await(0);  // who waits for the replicas has them asked at once
   }
   pump();
+  // REPLICAOF would end every wait.
+  if (engine_.link_retries.take_due(now) && actions_.empty() && !cluster_.somebody_waits())
+    engine_.retry_link();
   arm(now);
 }
 
@@ -439,7 +441,7 @@ void Host::perform(core::EngineAction& action) {
   std::visit(Overloaded{
                  [&](const core::Follow& target) {
                    fence_.cut_off();  // REPLICAOF itself spares those whom CLIENT PAUSE holds
-                   engine_.follow(target);
+                   engine_.follow(target, runtime::instant_now());
                  },
                  [&](const core::Promote&) {
                    // What CLIENT PAUSE has put off was judged as a replica's, and would write unconfirmed.
@@ -484,7 +486,7 @@ void Host::perform(core::EngineAction& action) {
 }
 
 void Host::arm(Instant now) {
-  Instant next = std::min(core_.next_deadline(), graceful_.deadline());
+  Instant next = std::min({core_.next_deadline(), graceful_.deadline(), engine_.link_retries.deadline()});
   next = std::min({next, held_.deadline(now), confirmations_.deadline(), spared_until_});
   if (node_) next = std::min(next, next_pulse_ + milliseconds(settings_.own.core_stall_limit_ms) / 4);
   if (keys_.dropper.working()) next = std::min(next, now + milliseconds(1));

@@ -271,7 +271,7 @@ void ShardLog::State::tick_changes(Instant now) {
     }
     return;
   }
-  if (!enough_alive(now, voters) || !ready_to_seal(now)) return;
+  if (!enough_alive(now, voters) || remote_voter_awaits_lease(now) || !ready_to_seal(now)) return;
   if (witness.voter) told_no_witness = false;
   seal(now, {configuration.epoch.next(), std::move(voters)});
 }

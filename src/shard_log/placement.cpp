@@ -14,6 +14,18 @@ bool ShardLog::State::is_too_far_to_vote(const NodeId& node) const {
   return voter == nullptr || !counts(*voter) || is_primary();
 }
 
+// A switchover changes the leader and then the voters. After each change, a server in the former home needs several round trips to
+// renew its lease, which could run out if there were no renewal in between.
+bool ShardLog::State::remote_voter_awaits_lease(Instant now) const {
+  const auto& office = *leading();
+  const auto awaits_lease = [&](const Voter& voter) {
+    const auto* lease = office.table.find(voter.node);
+    return voter.role == Role::data && remote.contains(voter.node) && lease != nullptr &&
+           lease->until > now && lease->granted == RequestNumber{};
+  };
+  return now < office.since + fraction(2) && std::ranges::any_of(configuration.voters, awaits_lease);
+}
+
 // As a witness.
 bool ShardLog::State::is_to_leave(const NodeId& node) const {
   return is_too_far_to_vote(node) || std::ranges::any_of(leading()->changes, [&](const Change& change) {

@@ -455,6 +455,7 @@ struct ShardLog::State {
   void close_shard(Instant now);
 
   // ---- placement.cpp
+  bool remote_voter_awaits_lease(Instant now) const;
   bool is_too_far_to_vote(const NodeId& node) const;
   bool is_to_leave(const NodeId& node) const;
   void choose(Instant now, std::vector<Voter> data, const std::vector<NodeId>& gone);

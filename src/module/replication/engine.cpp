@@ -19,7 +19,6 @@ namespace {
 // nothing.
 constexpr const char* nobody_host = "127.0.0.1";
 constexpr const char* nobody_port = "1";
-constexpr int early_retries_max = 8;  // There is one at each beat of the server's timer.
 // What the server refuses is told to people, and reports may come much more often.
 constexpr Duration refusal_interval = milliseconds(50);
 
@@ -104,7 +103,7 @@ void Engine::await_role(bool as_primary, bool belongs_elsewhere) {
   }
 }
 
-void Engine::follow(const core::Follow& target) {
+void Engine::follow(const core::Follow& target, Instant now) {
   if (target.host.empty() || target.port == 0) return detach("the primary's address is not known yet");
   // It is still at the offset of whom it followed when it was emptied, in this life or before it saved that: a partial
   // resync would leave it empty.
@@ -114,16 +113,14 @@ void Engine::follow(const core::Follow& target) {
   load_syncs_from_disk(target.primary.is_nil());
   if (std::exchange(emptied_, false)) replicate("NO", "ONE");
   if (replicate(target.host, std::to_string(target.port))) replica_ = true;
-  early_retries_ = target.primary.is_nil() ? 0 : early_retries_max;
+  target.primary.is_nil() ? link_retries.stop() : link_retries.start(now);
 }
 
-// A successor refuses PSYNC until it is promoted. The server would retry only once a second, and confirmed writes would wait for it.
 void Engine::retry_link() {
-  if (early_retries_ == 0) return;
   const int flags = api_.GetContextFlags(ctx_);
-  if (!attached_ || (flags & (context_flag::transferring | context_flag::online)) != 0) early_retries_ = 0;
-  if (early_retries_ == 0 || (flags & context_flag::connecting) == 0) return;
-  --early_retries_;
+  if (!attached_ || (flags & (context_flag::transferring | context_flag::online)) != 0)
+    return link_retries.stop();
+  if (loading_ || (flags & context_flag::connecting) == 0) return;
   // The flag is also set while a connection is being made.
   const Reply role(api_, api_.Call(ctx_, "ROLE", ""));
   if (role.failed() || api_.text(api_.CallReplyArrayElement(role.get(), 3)) != "connect") return;

@@ -16,6 +16,7 @@
 #include "module/replication/dump_label.hpp"
 #include "module/replication/followers.hpp"
 #include "module/replication/histories.hpp"
+#include "module/replication/link_retries.hpp"
 #include "module/replication/refusals.hpp"
 #include "module/replication/rejected_writes.hpp"
 #include "module/server_api/api.hpp"
@@ -45,6 +46,7 @@ class Engine {
   Engine(const Api& api, Ctx* ctx, const Log& log, std::function<void()> wake)
       : followers(api), api_(api), ctx_(ctx), log_(log), import_sync_(std::move(wake)) {}
 
+  LinkRetries link_retries;
   Followers followers;
   // The value from SWIM.ALL, which a setting gets when the module stops overriding it.
   std::function<std::optional<std::string>(const char* name)> managed_setting;
@@ -53,7 +55,7 @@ class Engine {
   // any primary of that history; the replicas of a primary can with one that loads as such.
   // `belongs_elsewhere`: the dump may be of another cluster, whose primaries have its history.
   void await_role(bool as_primary, bool belongs_elsewhere);
-  void follow(const core::Follow& target);
+  void follow(const core::Follow& target, Instant now);
   void retry_link();
   void promote();
   void detach(std::string_view reason);
@@ -113,7 +115,6 @@ class Engine {
   bool loading_ = false;
   std::uint32_t replicas_ = 0;
   bool attached_ = false;
-  int early_retries_ = 0;
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
   core::DataVersion loaded_version_;
