@@ -94,6 +94,22 @@ def test_a_spare_server_follows_a_new_shard():
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
 
 
+def test_a_repeated_promotion_reports_the_loss_if_the_first_reply_was_interrupted():
+    source = source_cluster(2)
+    follower, _ = standby_of(source, 2)
+    follower.stop()  # It will find the command and the end of its link at the same moment.
+    source.kill()
+    client = follower.connect(timeout_s=30)
+    client.send(["SWIM.FOLLOW", "TAKEOVER", "FORCE"])
+    follower.cont()
+    reply = str(client.read())
+    wait_until(lambda: follow(follower)["state"] == "here", "the promotion is complete")
+    if reply.startswith("UNBLOCKED"):
+        reply = command_takeover(follower, "FORCE")
+    check(reply.startswith("OK, but writes to slots"), reply)
+    equal(command_takeover(follower, "FORCE"), "OK", "the reply once the loss has been reported")
+
+
 @pytest.mark.parametrize("restarts", [False, True], ids=["running", "restarted"])
 def test_a_forced_promotion_right_after_a_reshard_serves_every_key(restarts):
     source = source_cluster(2)
@@ -300,7 +316,7 @@ def test_a_forced_promotion_does_not_serve_slots_of_which_there_is_no_copy():
     (standby[1].folder / "dump.rdb").unlink(missing_ok=True)
     standby[1].start()
     wait_until(lambda: len(follow(standby[1])["shards"]) == 2, "it knows again what it has followed")
-    reply = standby[0].connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", "FORCE")
+    reply = command_takeover(standby[0], "FORCE")
     check("has a copy of slots" in str(reply), reply)
     equal(len(writable_halves(standby)), 1, "the halves that are served")
 
@@ -315,7 +331,7 @@ def test_a_forced_promotion_names_a_missing_majority():
     source.kill()
     standby.kill()
     follower.start()
-    reply = follower.connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", "FORCE")
+    reply = command_takeover(follower, "FORCE")
     check("has no majority" in str(reply), reply)
     wait_until(lambda: follower.call("CLUSTER", "FAILOVER", "TAKEOVER"), "the follower forms a shard of its own")
     wait_until(lambda: follower.connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE"), "FORCE")
@@ -344,7 +360,7 @@ def test_a_forced_promotion_does_not_overwrite_a_replica_with_a_newer_copy():
     follower.runs_longer_than(3, "it is the first one back")
     replica.start()
     replica.runs_longer_than(3, "their shard has a majority again")
-    reply = str(follower.connect(timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", "FORCE"))
+    reply = command_takeover(follower, "FORCE")
     if f":{replica.port} " in reply and "has a newer copy" in reply:  # Otherwise the two have exchanged their roles already.
         replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
     wait_until(lambda: replica.connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE"), "FORCE")

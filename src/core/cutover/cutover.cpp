@@ -16,7 +16,7 @@ void Cutover::step() {
   }
   if (following.is_newly_demoted()) {
     following.begin_again();
-    reset_all(safeguards, configuration, recorder, placing, fencing, takeover);
+    reset_all(safeguards, configuration, recorder, placing, fencing, takeover, commands);
   }
   if (!following.was_ended()) {
     following.update_progress();

@@ -96,16 +96,21 @@ void FollowCommand::takeover_command(const Invocation& call, bool force) {
     const bool is_unsure =
         uses_.following.may_list_former_slots() || (!local_.leased() && !unserved_slots(local_).all());
     if (!has_begun && is_unsure && !late) return false;
+    // The server ends all waits when it leaves its source. The client that repeats the command still has to learn of lost writes.
+    has_begun |= is_outcome_unread_ && unserved_slots(local_).none() &&
+                 (running->outcome() == nullptr || running->outcome()->error.empty());
     if (!has_begun && uses_.following.is_complete()) {
       out_.reply(kept.ticket, reply_after_cutover(local_));
       return true;
     }
     if (!std::exchange(has_begun, true) && (!running || running->outcome() != nullptr)) {
       running.emplace(new_id(), force, now_);
+      is_outcome_unread_ = true;
       clock_.wake_at(now_);
     }
     const auto* outcome = running ? running->outcome() : nullptr;
     if (outcome == nullptr && !late) return false;
+    is_outcome_unread_ = outcome == nullptr;
     out_.reply(kept.ticket, outcome != nullptr
                                 ? reply_of(*outcome)
                                 : Reply::error("ERR the takeover goes on: SWIM.FOLLOW tells how far it is"));

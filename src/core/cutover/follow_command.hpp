@@ -24,6 +24,7 @@ class FollowCommand : Component {
   void send_message(const NodeId& to, const Message& message);
   bool step_coordinator();  // Returns true if it has sent a request to this server itself.
   bool client_waits_for_demotion() const { return out_.has_client(demoting_client_); }
+  void reset() { is_outcome_unread_ = false; }
 
  private:
   std::uint64_t new_id();
@@ -38,6 +39,7 @@ class FollowCommand : Component {
   Uses uses_;
   const ShardCutover& machine_;
   std::optional<Coordinator> coordinator_;
+  bool is_outcome_unread_ = false;  // No client has received the outcome of the coordinator.
   std::map<std::uint64_t, Reports> polls_;
   std::optional<CommandTicket> demoting_client_;
 };
