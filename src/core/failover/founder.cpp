@@ -169,13 +169,13 @@ void Founder::join_winner() {
   const auto* primary = local_.is_replica_role() ? view_.member(log_.primaryship()->node) : nullptr;
   const auto published_for =
       primary == nullptr || primary->health != contract::Health::ok ? winner : std::nullopt;
-  uses_.relocation.join(*winner, [=, this, loss = loss_by_joining(*winner), old = local_.shard(),
-                                  was_last = local_.only_member()] {
-    if (loss) uses_.discarded.report(*loss, published_for);
-    // The record of the old shard's founding stays if later shards are related through it, or a new member needs it.
-    if (was_last && !has_other_members(local_, old) && !local_.lineage.has_heirs(old))
-      gossip_.delete_register(founding_key(old));
-  });
+  uses_.relocation.join(*winner,
+                        [=, this, loss = loss_by_joining(*winner), old = local_.shard()](bool is_gone) {
+                          if (loss) uses_.discarded.report(*loss, published_for);
+                          // The record of the old shard's founding stays if later shards are related through it, or a new member needs it.
+                          if (is_gone && !local_.lineage.has_heirs(old))
+                            gossip_.delete_register(founding_key(old));
+                        });
 }
 
 }  // namespace vswim::core

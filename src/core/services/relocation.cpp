@@ -6,6 +6,11 @@ namespace {
 
 constexpr Duration move_interval = seconds(5);
 
+bool has_other_members(const LocalNode& local, const ShardId& shard) {
+  return std::ranges::any_of(local.view.members_of(shard),
+                             [&](const NodeId& node) { return node != local.self(); });
+}
+
 }  // namespace
 
 bool shard_is_empty(const LocalNode& local) {
@@ -18,21 +23,17 @@ bool is_serving_shard(const LocalNode& local, const ShardId& shard) {
   return shard != local.shard() && primary && local.view.is_alive(*primary) && local.slots_of(shard).any();
 }
 
-bool has_other_members(const LocalNode& local, const ShardId& shard) {
-  return std::ranges::any_of(local.view.members_of(shard),
-                             [&](const NodeId& node) { return node != local.self(); });
-}
-
-void Relocation::join(const ShardId& shard, std::function<void()> on_arrival) {
+void Relocation::join(const ShardId& shard, std::function<void(bool)> on_arrival) {
   next_try_ = now_ + move_interval;
   auto then = [this, shard, old = local_.shard(), was_last = local_.only_member(),
                on_arrival = std::move(on_arrival)](const contract::Completed& done) {
     next_try_ = now_ + move_interval;
     if (succeeded(done)) {
       // Another node may have joined the old shard while this one was leaving.
-      if (was_last && !has_other_members(local_, old)) gossip_.delete_shard(old);
+      const bool is_gone = was_last && !has_other_members(local_, old);
+      if (is_gone) gossip_.delete_shard(old);
       home_.reset();
-      return on_arrival ? on_arrival() : void();
+      return on_arrival ? on_arrival(is_gone) : void();
     }
     out_.warn("could not move to " + local_.name_of(shard) + ": " + done.text);
     is_left_behind_ |= local_.shard() == old;

@@ -10,7 +10,7 @@ class Relocation : Component {
  public:
   Relocation(Services& services, Rights& rights) : Component(services), rights_(rights) {}
 
-  void join(const ShardId& shard, std::function<void()> on_arrival = {});
+  void join(const ShardId& shard, std::function<void(bool is_old_shard_gone)> on_arrival = {});
   void leave();  // A replica gets a shard of its own, and drops its copy.
   void return_home();
   bool is_ready() const;  // No move is under way, and none has been tried a moment ago.
@@ -28,6 +28,5 @@ class Relocation : Component {
 bool shard_is_empty(const LocalNode& local);  // It has no slots, and none are on their way.
 bool is_serving_shard(const LocalNode& local,
                       const ShardId& shard);  // It is another one, with slots and a live primary.
-bool has_other_members(const LocalNode& local, const ShardId& shard);
 
 }  // namespace vswim::core
