@@ -76,7 +76,9 @@ if(VSWIM_MUTATIONS)
   # For tools/mutations: all of unit_core would take minutes to compile.
   vswim_program(unit_cutover ${PROJECT_SOURCE_DIR}/tests/unit/core/test_cutover_model.cpp
                 ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
-  add_dependencies(label_mutations simulate unit_cutover)
+  vswim_program(unit_destruction ${PROJECT_SOURCE_DIR}/tests/unit/core/test_destruction.cpp
+                ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
+  add_dependencies(label_mutations simulate unit_cutover unit_destruction)
 endif()
 
 foreach(folder fuzz model host compat platform)

@@ -1,5 +1,6 @@
 #include "core/data/destruction.hpp"
 
+#include "base/mutation.hpp"
 #include "core/node/slot_batch.hpp"
 
 namespace vswim::core {
@@ -27,6 +28,40 @@ bool may_dissolve_shard(const LocalNode& local) {
   };
   return local.primary_here &&
          std::ranges::count_if(local.shards_with_slots(), is_another) >= local.settings.shards;
+}
+
+bool can_replace_source(const LocalNode& local, const ShardId& source, const std::vector<NodeId>& copies) {
+  const auto loses_copy = [&](const NodeId& node) {
+    const auto is_near = [&](const NodeId& peer) {
+      return local.is_remote(peer) && local.region_of(peer) == local.region_of(node);
+    };
+    return local.view.is_alive(node) && std::ranges::any_of(local.shard_members(), is_near) &&
+           std::ranges::none_of(copies, is_near) && VSWIM_UNIT_RULE(region_keeps_copy);
+  };
+  return (local.only_member() || !copies.empty()) &&
+         std::ranges::none_of(local.view.members_of(source), loses_copy);
+}
+
+bool may_abandon_shard(const LocalNode& local) {
+  const auto& slots = local.log.slots();
+  const auto copied = slots.where([](const SlotEntry& one) { return one.state == SlotState::taking_over; });
+  const auto unused = slots.where([](const SlotEntry& one) { return one.state == SlotState::none; });
+  // A server that has restarted does not see its log, so it cannot account for any of its keys.
+  const bool has_own_data = !(copied | unused).all() || (local.engine.report.keys > 0 && copied.none()) ||
+                            with_keys(local, ~copied).any();
+  if (has_own_data && VSWIM_UNIT_RULE(region_abandons_copies)) return false;
+  const auto serves_elsewhere = [&](const ShardId& shard) {
+    const auto primary = local.view.primary_of(shard);
+    return primary && local.view.is_alive(*primary) &&
+           regions_differ(local.home_of(shard), local.home_of(local.shard()));
+  };
+  // Without a quorum, the other members of the shard are only ever suspected.
+  const auto runs_at_home = [&](const NodeId& node) {
+    return local.view.member(node)->health == contract::Health::ok && !local.is_remote(node);
+  };
+  return !local.lineage.has_heirs(local.shard()) &&
+         std::ranges::none_of(local.shard_members(), runs_at_home) && local.every_slot_has_owner() &&
+         std::ranges::all_of(local.shards_with_slots(), serves_elsewhere);
 }
 
 }  // namespace vswim::core

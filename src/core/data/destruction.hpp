@@ -13,5 +13,11 @@ bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, boo
 void drop_slots(const LocalNode& local, Outbox& out, const SlotSet& slots);
 // Whether this shard may give all of its slots away without a user's command.
 bool may_dissolve_shard(const LocalNode& local);
+// Whether the source of an automatic migration may delete its keys, given the replicas here that have them. At least one replica
+// must have them, and no remote region may lose its last copy.
+bool can_replace_source(const LocalNode& local, const ShardId& source, const std::vector<NodeId>& copies);
+// Whether this remote replica may leave its shard without a quorum, and delete its keys. The shard's home must be lost, other
+// regions must serve all slots, and the replica must have no keys but those of an unfinished import.
+bool may_abandon_shard(const LocalNode& local);
 
 }  // namespace vswim::core

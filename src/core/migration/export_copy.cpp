@@ -49,7 +49,17 @@ void Exports::end_pass(Job& job) {
   }
 }
 
-void Exports::pull(const ExportRegister& reg, Job& job, bool is_settled) {
+// After each burst, the target and its replicas get time to catch up. On busy machines their clients would otherwise wait behind a
+// whole window of keys. The wait is limited, so that a replica that always lags cannot stop the migration.
+bool Exports::try_enter_burst(ExportCopy& copy) {
+  constexpr Duration burst = milliseconds(10), longest_cycle = milliseconds(200);
+  if (now_ < copy.burst_began + burst) return true;
+  if (copy.stream.unapplied() > 0 && !clock_.due(copy.burst_began + longest_cycle)) return false;
+  copy.burst_began = now_;
+  return true;
+}
+
+void Exports::pull(const JobId& id, const ExportRegister& reg, Job& job, bool is_settled) {
   constexpr std::size_t bytes = 256 * 1024;
   auto& copy = *job.copy;
   const bool is_over = copy.engine == CopyEngine::pass_is_over;
@@ -61,6 +71,8 @@ void Exports::pull(const ExportRegister& reg, Job& job, bool is_settled) {
     end_pass(job);
     if (copy.stage == CopyStage::ready || !job.end_reason.empty()) return;
   }
+  // Later passes have to outrun the writers, and a migration that a user has started runs at full speed.
+  if (is_automatic(id) && copy.passes == 0 && !reg.fenced && !try_enter_burst(copy)) return;
   copy.engine = CopyEngine::pulling;
   out_.act(PullExport{copy.transfer, bytes, reg.fenced});
 }
@@ -95,7 +107,7 @@ void Exports::copy(const JobId& id, const ExportRegister& reg, Job& job, bool is
     copy.stage = CopyStage::last_pass;
     copy.engine = copy.engine == CopyEngine::pulling ? CopyEngine::pulling_before_fence : CopyEngine::idle;
   }
-  pull(reg, job, is_settled);
+  pull(id, reg, job, is_settled);
   send(id, reg, job, is_settled);
   records_.of(id, false).remaining_bytes = copy.stream.unapplied();
   const char* state = copy.stage == CopyStage::paused ? "waiting-to-pause"
@@ -130,9 +142,7 @@ void Exports::on_message(const NodeId& from, const MigrationAck& ack) {
   auto* job = jobs_.contains(ack.job) ? &jobs_.at(ack.job) : nullptr;
   if (job == nullptr || !job->copy || job->copy->session != ack.session || from != job->puller) return;
   auto& copy = *job->copy;
-  const auto before = copy.stream.unapplied();
-  copy.stream.acknowledged(now_, ack.received, ack.applied);
-  if (copy.stream.unapplied() < before) job->progress_at = now_;
+  if (copy.stream.acknowledged(now_, ack.received, ack.applied)) job->progress_at = now_;
   job->heard_at = now_;
   if (copy.stage == CopyStage::pause_requested && ack.applied == copy.stream.end())
     copy.stage = CopyStage::paused;

@@ -25,7 +25,7 @@ struct ExportCopy {
   Engine engine = Engine::idle;
   std::uint64_t keys = 0;
   int passes = 0;  // that are over
-  Instant pass_began{};
+  Instant pass_began{}, burst_began{};
   std::uint64_t pass_offset = 0, previous_pass_bytes = 0;
 };
 

@@ -70,7 +70,8 @@ class Exports : Component {
   void step_open(const JobId& id, const ExportRegister& reg, Job& job);
   void step_fenced(const JobId& id, const ExportRegister& reg, Job& job);
   void end_pass(Job& job);
-  void pull(const ExportRegister& reg, Job& job, bool is_settled);
+  bool try_enter_burst(ExportCopy& copy);
+  void pull(const JobId& id, const ExportRegister& reg, Job& job, bool is_settled);
   void send(const JobId& id, const ExportRegister& reg, Job& job, bool is_settled);
   void copy(const JobId& id, const ExportRegister& reg, Job& job, bool is_settled);
   void finish(const JobId& id, Job& job);

@@ -1,5 +1,6 @@
 // The part of Imports that receives the keys, hands them to the engine and waits for the replicas.
 #include "base/assert.hpp"
+#include "core/data/destruction.hpp"
 #include "core/migration/imports.hpp"
 #include "core/node/slot_batch.hpp"
 
@@ -28,13 +29,13 @@ void Imports::acknowledge(const JobId& id, const ImportRegister& reg, const Atte
                                      attempt.replicated});
 }
 
-bool Imports::replicas_have_mark(const Attempt& attempt) {
-  const auto has_it = [&](const NodeId& peer) {
-    return offsets_.has_reached(peer, attempt.mark_offset, attempt.mark_at);
+std::vector<NodeId> Imports::replicas_with_mark(const Attempt& attempt) {
+  auto replicas = local_.reachable_peers();
+  const auto lacks_it = [&](const NodeId& peer) {
+    return !offsets_.has_reached(peer, attempt.mark_offset, attempt.mark_at);
   };
-  if (std::ranges::all_of(local_.reachable_peers(), has_it)) return true;
-  offsets_.request(attempt.mark_at);
-  return false;
+  if (std::erase_if(replicas, lacks_it) > 0) offsets_.request(attempt.mark_at);
+  return replicas;
 }
 
 // Replicas are awaited before the fence, so that no client has to wait for them. A server sends a replica nothing for up to a
@@ -45,13 +46,10 @@ void Imports::follow_replicas(const JobId& id, const ImportRegister& reg, Attemp
   if (attempt.mark == attempt.replicated)
     std::tie(attempt.mark, attempt.mark_offset, attempt.mark_at) =
         std::tuple(attempt.applied, engine_.offset, now_);
-  const bool have_it = replicas_have_mark(attempt);
-  // The source is about to delete its copies. A move that nobody has asked for can wait until there are two here.
-  const auto has_it = [&](const NodeId& peer) {
-    return offsets_.has_reached(peer, attempt.mark_offset, attempt.mark_at);
-  };
-  if (is_automatic(id) && !local_.only_member() && std::ranges::none_of(local_.reachable_peers(), has_it))
-    return;
+  const auto copies = replicas_with_mark(attempt);
+  // A move that nobody has asked for can wait.
+  if (is_automatic(id) && !can_replace_source(local_, reg.source, copies)) return;
+  const bool have_it = copies == local_.reachable_peers();
   if (!have_it && !attempt.replicas_lag && now_ < attempt.mark_at + timeout) return;
   attempt.replicas_lag = !have_it;
   attempt.replicated = attempt.mark = have_it ? attempt.mark : attempt.applied;
@@ -108,7 +106,7 @@ void Imports::step_attempt(const JobId& id, const ImportRegister& reg, Job& job)
   if (is_waiting_for_source()) clock_.wake_at(attempt.heard_at + silence_timeout);
   const auto* replicating = std::get_if<Replicating>(&attempt.phase);
   if (replicating == nullptr || holds_before_activation_) return;
-  if ((!replicas_have_mark(attempt) && !clock_.due(replicating->deadline)) ||
+  if ((replicas_with_mark(attempt) != local_.reachable_peers() && !clock_.due(replicating->deadline)) ||
       !confirmer_.demand(attempt.mark_offset))
     return;
   // The source deletes its keys once the slots are active here, even after a power loss.

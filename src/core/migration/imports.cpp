@@ -178,7 +178,9 @@ void Imports::on_message(const NodeId& from, const MigrationOffer& offer) {
     return reason->empty() ? void() : out_.send(from, MigrationRefusal{local_.shard(), offer.job, *reason});
   attempt.session = draw_session(rng_);
   attempt.heard_at = now_;
-  records_.of(offer.job, true).slots = offer.slots;
+  auto& record = records_.of(offer.job, true);
+  std::tie(record.slots, record.source, record.target) = std::tuple(offer.slots, from, local_.self());
+  if (record.state.empty()) record.state = "connecting";
   const auto reserve = [&](Slot slot, const SlotEntry&) {
     return SlotEntry{SlotState::taking_over, local_.claim_seen(slot), offer.shard};
   };

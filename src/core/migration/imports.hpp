@@ -76,7 +76,7 @@ class Imports : Component {
   // import_copy.cpp
   void begin_attempt(const JobId& id, ImportRegister reg, Job& job);
   void acknowledge(const JobId& id, const ImportRegister& reg, const Attempt& attempt);
-  bool replicas_have_mark(const Attempt& attempt);
+  std::vector<NodeId> replicas_with_mark(const Attempt& attempt);  // It asks the others for their offsets.
   void follow_replicas(const JobId& id, const ImportRegister& reg, Attempt& attempt);
   void step_copying(const JobId& id, const ImportRegister& reg, Attempt& attempt);
   void activate(const JobId& id, ImportRegister reg, Job& job);

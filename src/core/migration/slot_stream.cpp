@@ -50,14 +50,16 @@ void StreamSender::append(std::string_view bytes) {
   }
 }
 
-void StreamSender::acknowledged(Instant now, std::uint64_t received, std::uint64_t applied) {
-  if (received > furthest_ || applied > received) return;  // of nobody's attempt
+bool StreamSender::acknowledged(Instant now, std::uint64_t received, std::uint64_t applied) {
+  if (received > furthest_ || applied > received) return false;  // of nobody's attempt
+  const bool has_applied_more = applied > applied_;
   applied_ = std::max(applied_, applied);
-  if (received <= base_) return;
+  if (received <= base_) return has_applied_more;
   for (auto whole = received / chunk_bytes - base_ / chunk_bytes; whole > 0; --whole) chunks_.pop_front();
   base_ = received;
   sent_ = std::max(sent_, base_);  // what is sent once more may have arrived the first time
   progress_at_ = now;
+  return true;
 }
 
 std::optional<StreamSender::Chunk> StreamSender::next(Instant now) {

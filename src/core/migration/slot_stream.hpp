@@ -32,7 +32,8 @@ class StreamSender {
   };
 
   void append(const MovedKey& key);
-  void acknowledged(Instant now, std::uint64_t received, std::uint64_t applied);
+  // Returns true if the target has received or applied more than was known.
+  bool acknowledged(Instant now, std::uint64_t received, std::uint64_t applied);
   // What may leave now, chunk by chunk; nothing when the window is full or everything has been sent.
   std::optional<Chunk> next(Instant now);
 

@@ -68,6 +68,24 @@ struct MovablePrimary : LonePrimary {
   PrimaryChanges changes{services, events, rights, relocation, policy, discarded};
 };
 
+// The target has just asked it for the keys of its only slot.
+struct ExportingPrimary : LonePrimary {
+  explicit ExportingPrimary(bool is_automatic) {
+    exports.begin({{take_first_slot(), target_shard, is_automatic}}, std::nullopt);
+    REQUIRE(commit_write());
+    exports.step(false);
+    exports.on_message(target, MigrationPull{target_shard, records.all().front().job, 1});
+  }
+  void acknowledge(std::uint64_t received, std::uint64_t applied) {
+    exports.on_message(target, MigrationAck{target_shard, records.all().front().job, 1, received, applied});
+  }
+
+  const NodeId target{{2}};
+  const ShardId target_shard{{2}};
+  MigrationRecords records{services};
+  Exports exports{services, jobs, lingering, records};
+};
+
 }  // namespace
 
 TEST_CASE("an export is offered once the log has it, and keeps other changes away from its slots") {
@@ -89,6 +107,48 @@ TEST_CASE("an export is offered once the log has it, and keeps other changes awa
   source.jobs.step();
   CHECK(source.jobs.is_idle());
   CHECK_FALSE(source.commit_write());
+}
+
+TEST_CASE("only an automatic export waits for the target between bursts, and not forever") {
+  for (const bool is_automatic : {false, true}) {
+    ExportingPrimary source(is_automatic);
+    auto& exports = source.exports;
+    const auto pulls_after = [&](Duration time) {
+      source.pass(time);
+      exports.step(false);
+      const auto actions = source.services.out.take().actions;
+      if (actions.empty()) return false;
+      exports.on_exported(std::get<PullExport>(actions.back()).transfer, {{"key", "value", 0}}, false, "");
+      return true;
+    };
+
+    CHECK(pulls_after({}));
+    CHECK(pulls_after(milliseconds(1)));
+    CHECK(pulls_after(milliseconds(20)) == !is_automatic);
+    const auto sent = source.records.all().front().remaining_bytes;
+    source.acknowledge(sent, sent);
+    CHECK(pulls_after({}));
+    CHECK(pulls_after(milliseconds(20)) == !is_automatic);
+    CHECK(pulls_after(milliseconds(200)));
+  }
+}
+
+TEST_CASE("an export does not time out while a large value is still arriving") {
+  for (const bool arrives : {false, true}) {
+    ExportingPrimary source(false);
+    auto& exports = source.exports;
+    exports.step(false);
+    const auto transfer = std::get<PullExport>(source.services.out.take().actions.back()).transfer;
+    exports.on_exported(transfer, {{"key", std::string(1'000, 'x'), 0}}, false, "");
+    for (std::uint64_t second = 0; second < 100; ++second) {
+      exports.step(false);
+      source.pass(seconds(1));
+      source.acknowledge(arrives ? second : 0, 0);
+    }
+
+    const auto is_end = [](const auto& action) { return std::holds_alternative<EndExport>(action); };
+    CHECK(std::ranges::none_of(source.services.out.take().actions, is_end) == arrives);
+  }
 }
 
 TEST_CASE("a server sends its grant only after it has committed it, and grants no second dealer") {
