@@ -84,6 +84,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"gives-way", &Facts::gives_way, flag()},
                             Field{"follows", &Facts::follows, flag()},
                             Field{"orphan", &Facts::is_orphan, flag()},
+                            Field{"resuming", &Facts::waits_to_resume, flag()},
                             Field{"shared-unconfirmed", &Facts::shared_is_unconfirmed, flag()},
                             Field{"shared-failed", &Facts::shared_has_failed, flag()},
                             Field{"shared-ignored", &Facts::ignores_managed_users, flag()},

@@ -69,6 +69,7 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   bool follows = false;             // It replicates from a primary of another cluster.
   std::uint64_t follow_lag_ms = 0;  // Its copy is less old than this; 0 if that is not known.
   bool is_orphan = false;           // Its log names a primary that has left the shard.
+  bool waits_to_resume = false;  // It is the primary and has a lease, but has not served since its restart.
   std::uint64_t user_fingerprint = 0, library_fingerprint = 0,
                 setting_fingerprint = 0;  // shared::Fingerprints
   bool shared_is_unconfirmed = false, shared_has_failed = false,

@@ -186,8 +186,8 @@ std::string remedy_of_stranded(const Cluster& cluster, const Shard& shard) {
     return at(node, "CLUSTER SETSLOT " + first + " " + state) +
            (first == move.slots ? "" : " (and likewise for the other slots)");
   };
-  const auto target = std::ranges::find(cluster.shards, move.to, &Shard::id);
-  if (target == cluster.shards.end())
+  const Shard* target = cluster.find(move.to);
+  if (target == nullptr)
     return "that shard is gone, so cancel the move: " + setslot(*shard.primary(), "STABLE");
   const auto& taker = target->nodes.front();
   if (!taker.facts) return start_again(taker.address) + or_forget(cluster, taker);
@@ -200,10 +200,10 @@ std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, cons
     if (!old.successor || old.is_replaced || (&old != &down && old.successor != down.id)) continue;
     const Node* survivor = best_survivor(old, true);
     if (survivor == nullptr) continue;
-    const auto successor = std::ranges::find(cluster.shards, *old.successor, &Shard::id);
-    return (successor == cluster.shards.end() ? "the server that took over has been forgotten; "
-                                              : start_again(successor->nodes.front().address) +
-                                                    "; only if it and its replicas are lost for good, ") +
+    const Shard* successor = cluster.find(*old.successor);
+    return (successor == nullptr ? "the server that took over has been forgotten; "
+                                 : start_again(successor->nodes.front().address) +
+                                       "; only if it and its replicas are lost for good, ") +
            "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
   }
   return std::nullopt;
@@ -272,8 +272,13 @@ bool others_are_there(const Cluster& cluster, const Shard& shard) {
 
 std::string remedy_of_lost_replicas(const Cluster& cluster, const Shard& shard) {
   auto lost = replicas(shard, false);
-  std::erase_if(lost, [&](const Node* node) { return is_replaced(cluster, *node); });
-  return (lost.empty() ? "" : start_again(list(lost, " or ")) + ", or ") + add_replica(cluster, shard);
+  const bool only_home_helps =
+      !shard.home.empty() && is_serving(shard) && shard.primary()->facts->confirming_replicas > 0;
+  std::erase_if(lost, [&](const Node* node) {
+    return is_replaced(cluster, *node) || (only_home_helps && node->is_remote);
+  });
+  return (lost.empty() ? "" : start_again(list(lost, " or ")) + ", or ") +
+         (only_home_helps ? "in region " + shard.home + ", " : "") + add_replica(cluster, shard);
 }
 
 // A witness that is silent is replaced. A server of the shard keeps its vote until it has failed, which one that hears nothing

@@ -62,6 +62,7 @@ struct Cluster {
   std::vector<std::string> warnings;  // about the configuration; they do not change the verdict
 
   const Node* find(const NodeId& id) const;
+  const Shard* find(const ShardId& id) const;
   SlotSet unowned() const;
   std::vector<const Node*> silent() const;  // did not answer the one that was asked
   bool hears(const NodeId& id) const;       // it did

@@ -138,18 +138,23 @@ void add_region_facts(const Components& c, Facts& facts) {
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }
 
-// The word of a serving primary counts most, because news of a switchover takes a while to reach another region.
-void put_serving_primary_first(Shard& shard) {
-  const auto serving = std::ranges::find_if(
-      shard.nodes, [](const Node& node) { return node.facts && node.facts->serves && !node.region.empty(); });
-  if (serving == shard.nodes.end()) return;
-  std::rotate(shard.nodes.begin(), serving, serving + 1);
+// This is more reliable than gossip. News of a switchover takes a while to reach another region, and after a power loss the saved
+// gossip may name an earlier primary until the current one serves again.
+bool reports_being_primary(const Node& node) {
+  return node.facts && (node.facts->waits_to_resume || (node.facts->serves && !node.region.empty()));
+}
+
+void put_reported_primary_first(Shard& shard) {
+  const auto primary = std::ranges::find_if(shard.nodes, reports_being_primary);
+  if (primary == shard.nodes.end()) return;
+  std::rotate(shard.nodes.begin(), primary, primary + 1);
   shard.has_primary = true;
 }
 
 // Only the members of a shard still know its home after its primary has been forgotten.
 void add_home(const LocalNode& local, Shard& shard) {
-  shard.home = is_serving(shard) ? shard.primary()->facts->home : local.home_of(shard.id);
+  const bool is_reported = is_serving(shard) || reports_being_primary(shard.nodes.front());
+  shard.home = is_reported ? shard.primary()->facts->home : local.home_of(shard.id);
   if (shard.home.empty() && shard.word() != nullptr) shard.home = shard.word()->home;
   for (auto& node : shard.nodes) node.is_remote = regions_differ(node.region, shard.home);
 }
@@ -245,6 +250,7 @@ Facts own_facts(const Components& c) {
   if (const auto lag = c.cutover.following.lag(c.local.clock.now))
     facts.follow_lag_ms = static_cast<std::uint64_t>(lag->ms()) + 1;
   if (!facts.serves) facts.seen = last_seen(c.local, facts.voters);
+  facts.waits_to_resume = leased && c.changes.restart.is_asking();
   facts.awaits = c.changes.restart.awaited_holders();
   facts.fitness = c.changes.substitution.fitness();
   facts.gives_way = !c.changes.kinship.went_on();
@@ -311,7 +317,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     if (const auto* last = c.local.view.global().value(failover_key(id)))
       shard.failover = decode_event(*last);
     if (const auto* last = c.local.view.global().value(dropped_key(id))) shard.dropped = decode_event(*last);
-    put_serving_primary_first(shard);
+    put_reported_primary_first(shard);
     add_home(c.local, shard);
     cluster.shards.push_back(std::move(shard));
   }

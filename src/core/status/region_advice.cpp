@@ -80,8 +80,8 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
 void warn_of_open_slots(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
   if (!is_serving(shard)) return;
   for (const auto& move : shard.primary()->facts->moves) {
-    const auto target = std::ranges::find(cluster.shards, move.to, &Shard::id);
-    if (move.state != "key-by-key" || target == cluster.shards.end() || !target->is_replaced) continue;
+    const Shard* target = cluster.find(move.to);
+    if (move.state != "key-by-key" || target == nullptr || !target->is_replaced) continue;
     warnings.push_back("slots " + move.slots +
                        " accept no new keys, because they were moving to a shard that has been replaced; for "
                        "each of them, run " +

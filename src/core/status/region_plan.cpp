@@ -57,7 +57,7 @@ void assign_slots(const Cluster& cluster, std::vector<std::pair<const Shard*, co
   SlotSet left = SlotSet().set(), leaving_others, moving;
   std::size_t shards = 0;
   for (const auto& shard : cluster.shards) {
-    shards += has_slots(shard) ? 1 : 0;
+    shards += shard.nodes.front().arbiter ? 0 : 1;
     if (std::ranges::any_of(copies, [&](const auto& copy) { return copy.first == &shard; })) continue;
     const Facts* known = is_serving(shard) && !shard.home.empty() ? &*shard.primary()->facts : nullptr;
     left &= ~(known != nullptr ? known->complete_slots : shard.slots);
@@ -81,7 +81,9 @@ void assign_slots(const Cluster& cluster, std::vector<std::pair<const Shard*, co
     if (facts->age_ms != 0) moving |= left & shard->slots;
     assign(shard, shard->slots);
   }
-  if (shards > 1) plan.moving_slots = moving;
+  // A replica that has applied writes without a lease doubts all its slots, but they cannot have moved if there is no other shard.
+  // A shard without slots counts, because it may just have given them away.
+  if (!cluster.policy.has_one_shard && (shards > 1 || !moving.all())) plan.moving_slots = moving;
   for (auto& change : plan.changes) {
     if (assigned.contains(change.shard)) change.slots = assigned.at(change.shard);
   }
@@ -115,10 +117,8 @@ std::string newer_copy(const Shard& shard, const Node& successor) {
 
 // Its servers do not accept another promotion until the successor's have been declared failed.
 bool awaits_silent_successor(const Cluster& cluster, const Shard& shard) {
-  return shard.is_replaced && shard.word() != nullptr &&
-         std::ranges::any_of(cluster.shards, [&](const Shard& other) {
-           return other.id == shard.successor && other.word() == nullptr;
-         });
+  const Shard* successor = shard.successor ? cluster.find(*shard.successor) : nullptr;
+  return shard.is_replaced && shard.word() != nullptr && successor != nullptr && successor->word() == nullptr;
 }
 
 std::string why_no_move(const Shard& shard, const RegionMove& move) {

@@ -38,11 +38,10 @@ std::vector<ShardCopies> copies_of_shards(const Cluster& cluster) {
 std::uint64_t recovery_point_ms(const std::vector<ShardCopies>& shards) {
   std::uint64_t oldest = 0;
   for (const auto& one : shards) {
+    const auto& slots =
+        is_serving(*one.shard) ? one.shard->primary()->facts->complete_slots : one.shard->slots;
     for (const auto& copy : one.copies) {
-      if (copy.age_ms() == 0) return 0;
-      if (is_serving(*one.shard) &&
-          (one.shard->primary()->facts->complete_slots & ~copy.node->facts->complete_slots).any())
-        return 0;
+      if (copy.age_ms() == 0 || (slots & ~copy.node->facts->complete_slots).any()) return 0;
       oldest = std::max(oldest, copy.age_ms());
     }
   }

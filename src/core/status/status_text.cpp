@@ -57,11 +57,6 @@ std::string voters_text(const Cluster& cluster, const Facts& word) {
   return text;
 }
 
-const Shard* find(const Cluster& cluster, const ShardId& id) {
-  const auto found = std::ranges::find(cluster.shards, id, &Shard::id);
-  return found == cluster.shards.end() ? nullptr : &*found;
-}
-
 void add_nodes(std::string& text, const Shard& shard, std::size_t width) {
   for (const auto& node : shard.nodes) {
     text += "  " + node.address + std::string(width - std::min(width, node.address.size()), ' ');
@@ -81,7 +76,7 @@ void add_shard(std::string& text, const Cluster& cluster, const Shard& shard, st
   if (const auto* word = shard.word()) {
     if (!word->voters.empty()) text += "  votes: " + voters_text(cluster, *word) + "\n";
     for (const auto& move : word->moves) {
-      const auto* to = find(cluster, move.to);
+      const auto* to = cluster.find(move.to);
       text += "  slots " + move.slots + " move to " +
               (to == nullptr || to->primary() == nullptr ? "another shard" : to->primary()->address) + ": " +
               move.state + (move.bytes_left == 0 ? "" : ", " + bytes_text(move.bytes_left) + " left") + "\n";

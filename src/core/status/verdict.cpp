@@ -269,6 +269,11 @@ const Facts* Shard::word() const {
   return best;
 }
 
+const Shard* Cluster::find(const ShardId& id) const {
+  const auto found = std::ranges::find(shards, id, &Shard::id);
+  return found == shards.end() ? nullptr : &*found;
+}
+
 const Node* Cluster::find(const NodeId& id) const {
   for (const auto& shard : shards) {
     for (const auto& node : shard.nodes) {
