@@ -8,9 +8,11 @@ import pytest
 
 from backups import TOOL
 from expect import check_error
-from harness import Cluster, check, equal, load_keys, main, settles, wait_until
+from harness import Cluster, check, equal, load_keys, main, missing_keys, settles, wait_until
 from numbered_writes import AgeReader, NumberedWriter
 from resp import SLOTS, tag_of
+from test_follow import follows
+from test_migrate_slots import migrations
 from test_scale import check_served, scale
 from two_regions import CONFIRMED, LIMIT_S, ROUND_TRIP_MS, TwoRegions, address_text, ask_patiently, info, loss_time, report
 
@@ -18,6 +20,7 @@ pytestmark = [pytest.mark.namespaces, pytest.mark.module_only("native cluster mo
 
 BOUND_MS = 1000
 BOUNDED = {"swim.replica-max-age-ms": BOUND_MS}
+SLOW_MOVES = {"swim.migration-bytes-per-second": 1000}
 PROMOTE = ("PROMOTE", "FROM", "east")
 
 
@@ -162,7 +165,7 @@ def test_a_new_home_that_restarts_during_a_switchover_does_not_overwrite_the_for
             wait_until(lambda: east.primary().call("SET", "key", value), "a write")
             cluster.wait_replicated()
         west[0].call("CLUSTER", "FAILOVER")
-        wait_until(lambda: info(west.primary())["swim_home_region"] == info(east[1])["swim_home_region"], "the home has moved")
+        wait_until(lambda: west[0].role() == "master", "the successor is promoted", LIMIT_S, every_s=0.002)
         cluster.kill(west)
         west.start()
         wait_for_status(east[0], "its newest available copy is in region east")
@@ -262,7 +265,8 @@ def test_scaling_keeps_a_copy_of_each_shard_in_each_region():
         scale(cluster[0], "--shards", 3)
         keys = load_keys(cluster.addresses, 100)
         for shards in (2, 3):
-            scale(cluster[0], "--shards", shards)
+            said = scale(cluster[0], "--shards", shards)
+            equal("fewer than three servers will remain in region" in said, shards == 2, "the warning")
             settles(lambda: check_served(cluster, keys, shards))
             copies = [sorted(one.host for one in (primary, *replicas)) for primary, replicas, _ in cluster.shards()]
             equal(copies, [sorted(region[0].host for region in (cluster.east, cluster.west))] * shards, "the copies")
@@ -273,14 +277,129 @@ def test_scaling_keeps_a_copy_of_each_shard_in_each_region():
         check("Before this server ends, slots" not in primary.log(), "a shutdown has dissolved a shard with a remote replica")
 
 
-def test_a_new_shard_waits_for_its_remote_replica():
-    with TwoRegions(3, 2, {"swim.rebalance": "yes", "swim.shards": 1, "swim.replicas": 1}) as cluster:
+def test_scaling_down_keeps_the_only_shard_of_a_home():
+    with TwoRegions(3, 3, {"swim.rebalance": "yes"}).form(shards=3) as cluster:
+        cluster.wait_ok()
+        scale(cluster[0], "--shards", 3)
+        keys = load_keys(cluster.addresses, 100)
+        (lone,) = min(cluster.east.primaries(), cluster.west.primaries(), key=len)
+        (replica,) = next(replicas for primary, replicas, _ in cluster.shards() if primary is lone)
+        scale(cluster[0], "--shards", 2, "--drain", lone.id(), "--drain", replica.id())
+        settles(lambda: check_served(cluster, keys, 2))
+        equal({primary.host for primary, _, _ in cluster.shards()}, {lone.host, replica.host}, "the homes")
+
+
+def test_a_small_region_does_not_become_a_home_of_confirmed_writes():
+    with TwoRegions(4, 2, CONFIRMED).form(shards=2) as cluster:
+        cluster.wait_ok()
+        for slot in (0, SLOTS - 1):
+            wait_until(lambda: any(one.ask("SET", tag_of(slot), 1) == "OK" for one in cluster), "a confirmed write", LIMIT_S)
+
+
+def test_scaling_down_keeps_the_shard_whose_home_can_confirm_writes():
+    with TwoRegions(3, 3, CONFIRMED | {"swim.replicas": 2, "swim.rebalance": "yes"}) as cluster:
         east, west = cluster.east, cluster.west
+        cluster.assemble([*east[:2], west[2]], [*west[:2], east[2]]).wait_homes(east, west)
+        keys = settles(lambda: load_keys(cluster.addresses, 100))
         for server in cluster:
-            server.config["swim.seeds"] = address_text(east[0])
-        cluster.wait_ok([east[0].start(), west[0].start()])
-        scale(east[0], "--shards", 1)
-        move(east[0], "SWITCHOVER")
+            server.call("CONFIG", "SET", "swim.shards", 1)
+        # The shard of east loses more servers, but only one server stays in west.
+        scale(east[0], "--shards", 1, "--drain", *map(address_text, (east[1], *west[1:])))
+        settles(lambda: check_served(cluster, keys, 1))
+        equal(east[0].call("DBSIZE"), len(keys), "the keys in east")
+
+
+def test_the_tool_and_the_status_name_the_home_that_lacks_a_replica():
+    with TwoRegions(2, 2, CONFIRMED) as cluster:
+        east = cluster.east
+        cluster.assemble().wait_homes(east)
+        for server in cluster:
+            server.call("CONFIG", "SET", "swim.shards", 1)
+        said = scale(east[0], "--drain", address_text(east[1]), "--patience", 10, code=2)
+        check("too few servers stay in its home region east" in said, said)
+        east[1].lose()
+        wait_for_status(east[0], "in region east, add a replica")
+
+
+def start_one_shard(cluster, servers):
+    """Its primary is the first server. Servers that start later may form further shards."""
+    for server in cluster:
+        server.config |= {"swim.seeds": address_text(servers[0]), "swim.rebalance": "yes", "swim.shards": 1}
+        server.config["swim.replicas"] = len(servers) - 1
+    cluster.wait_ok([server.start() for server in servers])
+    scale(servers[0], "--shards", 1)
+    move(servers[0], "SWITCHOVER")
+    # The shard may have formed at home with another primary.
+    wait_until(lambda: servers[0].role() == "master" or not servers[0].call("CLUSTER", "FAILOVER"), "its failover", LIMIT_S, 1)
+
+
+def test_a_new_shard_waits_until_it_can_confirm_writes():
+    with TwoRegions(4, 3, CONFIRMED) as cluster:
+        east, west = cluster.east, cluster.west
+        start_one_shard(cluster, [*east[:2], west[0]])
+        keys = settles(lambda: load_keys([east[0].address], 100))
+        cluster.wait_ok([*cluster.running(), *(server.start() for server in (east[2], *west[1:]))])
+        check("2 in a region that is already a home" in scale(east[0], "--shards", 2, "--patience", 20, code=2), "the reason")
+        east[3].start()
+        wait_until(lambda: info(east[0])["cluster_size"] == "2", "the new shard has slots", 2 * LIMIT_S)
+        settles(lambda: check_served(east, keys, 2))
+
+
+def wait_for_move(region):
+    def states():
+        return [migration["state"] for server in region for migration in migrations(server)]
+
+    wait_until(lambda: "snapshotting" in states(), f"slots move in {region.name}", 2 * LIMIT_S, 0.2)
+
+
+def begin_growth(cluster):
+    for slot in (0, SLOTS - 1):
+        wait_until(lambda: cluster[0].call("SET", tag_of(slot), os.urandom(200_000)), "a write")
+    for server in set(cluster) - set(cluster.running()):
+        server.start()
+    wait_for_move(cluster.east)
+
+
+def test_a_new_shard_forms_again_after_a_switchover():
+    with TwoRegions(2, 2, SLOW_MOVES) as cluster:
+        start_one_shard(cluster, [cluster.east[0], cluster.west[0]])
+        begin_growth(cluster)
+        move(cluster.west[0], "SWITCHOVER")
+        wait_for_move(cluster.west)
+
+
+def test_the_replica_of_a_new_shard_is_reused_after_a_promotion():
+    with TwoRegions(2, 2, SLOW_MOVES) as cluster:
+        east, west = cluster.east, cluster.west
+        start_one_shard(cluster, [east[0], west[0]])
+        keys = load_keys([east[0].address], 5000)
+        cluster.wait_ok([*cluster.running(), east[1].start(), west[1].start()])
+        wait_until(lambda: "db0" in west[1].call("INFO", "keyspace"), "the new shard has some keys", 2 * LIMIT_S)
+        cluster.kill(east)
+        move(west[0], *PROMOTE)
+        wait_until(lambda: follows(west[1], west[0]), "the promoted shard has a replica", 2 * LIMIT_S)
+        east.start()
+        wait_until(lambda: follows(east[0], west[0]), "the former primary is a replica", 2 * LIMIT_S)
+        settles(lambda: equal(missing_keys([west[0].address], keys), [], "the lost keys"))
+
+
+def test_slots_leave_only_when_the_remote_replica_of_the_target_has_them():
+    with TwoRegions(4, 2, SLOW_MOVES) as cluster:
+        east, west = cluster.east, cluster.west
+        start_one_shard(cluster, [*east[:2], west[0]])
+        begin_growth(cluster)
+        west[1].stop()
+        east[0].call("CONFIG", "SET", "swim.migration-bytes-per-second", 0)
+        east[0].runs_longer_than(15, "the target would have given up on its replica")
+        equal(west[0].call("DBSIZE"), 2, "the keys in west")
+        west[1].cont()
+        wait_until(lambda: [server.call("DBSIZE") for server in west] == [1, 1], "a key has moved", 2 * LIMIT_S)
+
+
+def test_a_new_shard_waits_for_its_remote_replica():
+    with TwoRegions(3, 2) as cluster:
+        east, west = cluster.east, cluster.west
+        start_one_shard(cluster, [east[0], west[0]])
         for server in east[1:]:
             server.start()
         wait_until(lambda: east.replica().replication()["master_link_status"] == "up", "the new shard has a replica", LIMIT_S)
@@ -420,6 +539,19 @@ def test_a_home_that_restarts_with_older_data_waits():
         cluster.wait_homes(cluster.west)
         move(east[0], "SWITCHOVER")
         equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "new", "the value")
+
+
+def test_a_server_of_another_shard_knows_the_remedy_after_a_switchover_and_a_power_loss():
+    with TwoRegions(2, 1, {"save": '""'}) as cluster:
+        former, observer, successor = cluster
+        cluster.assemble([former, successor], [observer]).wait_homes(cluster.east, cluster.east)
+        wait_until(lambda: former.call("SET", tag_of(0), "value"), "a write")
+        former.call("SAVE")
+        successor.call("CLUSTER", "FAILOVER")
+        cluster.wait_homes(cluster.east, cluster.west)
+        cluster.kill(cluster.servers)
+        cluster.start()
+        wait_for_status(observer, "its newest available copy is in region east", f"{former.port} CLUSTER FAILOVER FORCE")
 
 
 def test_an_old_file_neither_substitutes_nor_undoes_a_deletion():

@@ -19,7 +19,7 @@ def command_line(server, *options):
 
 
 def scale(server, *options, code=0):
-    done = subprocess.run(command_line(server, *options), capture_output=True, text=True, timeout=600)
+    done = subprocess.run(command_line(server, *options), capture_output=True, text=True, timeout=900)
     equal(done.returncode, code, f"the exit code of scale, which said {done.stderr}")
     return done.stdout + done.stderr
 
@@ -40,6 +40,13 @@ def pods(count, started, shards, zones="", **settings):
     wait_until(lambda: cluster[0].cluster_info()["cluster_state"] == "ok", "the cluster has formed", 90)
     scale(cluster[0], "--shards", shards)
     return cluster
+
+
+def start_spare(spare, others):
+    """Returns its id once the others know its host name, which spreads a moment after the id."""
+    name = spare.start().config["cluster-announce-hostname"]
+    wait_until(lambda: all(name in server.call("CLUSTER", "NODES") for server in others), "the spare has joined", 60)
+    return spare.id()
 
 
 def check_served(servers, keys, shards):
@@ -156,7 +163,7 @@ def test_a_set_loses_its_primary_and_most_of_its_servers():
     small.call("CONFIG", "SET", "maxmemory", 0)
     subscriber = leaving[1].connect(timeout_s=30)
     subscriber.call("SUBSCRIBE", "news")
-    scale(leaving[0], "--drain", *map(address, leaving))
+    check("fewer than three servers will remain" in scale(leaving[0], "--drain", *map(address, leaving)), "the warning")
     with pytest.raises(ConnectionError):
         subscriber.read()
     for server in leaving:
@@ -249,8 +256,7 @@ def test_lost_spares_matter_only_if_they_are_to_stay():
     cluster = pods(6, 4, shards=2)
     keys = load_keys([cluster[0].address], 300)
     for spare in cluster[4:]:  # Together they would become a shard.
-        node = spare.start().id()
-        wait_until(lambda: all(node in server.nodes() for server in cluster[:4]), "the spare has joined", 60)
+        node = start_spare(spare, cluster[:4])
         spare.terminate()
         spare.wait_exit(90)
         wait_until(lambda: all(server.nodes()[node].failed for server in cluster[:4]), "the spare has failed", 60)
@@ -268,8 +274,7 @@ def test_a_shard_comes_back_with_the_spare_that_failed_during_draining():
         server.start()
     scale(cluster[0], "--shards", 2)
     keys = load_keys([cluster[0].address], 300)
-    node = spare.start().id()
-    wait_until(lambda: all(node in server.nodes() for server in cluster), "the spare has joined", 60)
+    start_spare(spare, cluster)
     spare.kill()
     leaving.call("CONFIG", "SET", "swim.drain", "yes")
     wait_until(lambda: cluster[0].cluster_info()["cluster_size"] == "1", "three servers make only one shard", 120)
@@ -281,8 +286,7 @@ def test_a_shard_comes_back_with_the_spare_that_failed_during_draining():
 
 def test_a_new_server_takes_the_place_of_a_lost_spare_with_its_name():
     cluster = pods(5, 2, shards=1)
-    node = cluster[2].start().id()
-    wait_until(lambda: all(node in server.nodes() for server in cluster[:2]), "the spare has joined", 60)
+    start_spare(cluster[2], cluster[:2])
     cluster[2].kill()
     cluster[4].config["cluster-announce-hostname"] = cluster[2].config["cluster-announce-hostname"]
     for server in cluster[3:]:

@@ -11,11 +11,24 @@ import pytest
 TOOLS = pathlib.Path(__file__).resolve().parents[2] / "tools"
 sys.path.append(str(TOOLS))
 from valkey_swim.metrics.regions import region_samples  # noqa: E402
+from valkey_swim.scale.plan import extra_replicas  # noqa: E402
+from valkey_swim.scale.survey import Server, Shard, Survey  # noqa: E402
 from valkey_swim.tls import TlsOptions, is_issued_for, make_context  # noqa: E402
 
 
 def run(*words):
     return subprocess.run(list(map(str, words)), capture_output=True, text=True, timeout=60, env={})
+
+
+@pytest.mark.parametrize("regions, replicas, confirming, released", [
+    ("wwewwe", 3, 1, "ww"), ("weeww", 2, 0, "ew"), ("weeww", 3, 2, "e"), ("wwwe", 1, 0, "ww"),
+])
+def test_extra_replicas_are_taken_from_the_regions_that_can_spare_them(regions, replicas, confirming, released):
+    blank = Server(**dict.fromkeys(Server._fields))
+    servers = [blank._replace(id=number, region=region) for number, region in enumerate(regions)]
+    shard = Shard(1, servers[0], servers, [], [])
+    survey = Survey([shard], servers, {"swim.replicas": replicas, "swim.min-sync-replicas": confirming}, [], [])
+    assert "".join(server.region for server in extra_replicas(survey, shard, servers)) == released
 
 
 @pytest.mark.parametrize("arguments, code, message", [

@@ -52,7 +52,7 @@ void Dealing::deal(std::vector<PlacedServer> servers) {
     return !grants.contains(one.id) || local_.says(one.id, &NodeInfo::arbiter) || local_.is_draining(one.id);
   });
   std::partition(servers.begin(), servers.end(), [&](const auto& one) { return one.id == local_.self(); });
-  auto shards = choose_primaries(servers, policy_.initial_shards());
+  auto shards = choose_primaries(servers, policy_.initial_shards(), settings_.confirming_replicas);
   if (shards.size() < policy_.initial_shards()) return;
   out_.notice(std::to_string(grants.size()) + " servers agree: dealing out the slots");
   write(Dealt{std::move(shards)});

@@ -61,7 +61,12 @@ std::size_t regions_with_copies(const LocalNode& local, const ShardId& shard) {
 }
 
 bool has_all_copies(const LocalNode& local, const PlacedShard& shard) {
+  const auto confirms = [&](const PlacedServer& one) {
+    return one.id != shard.primary && !local.never_takes_over(one.id);
+  };
   return shard.members.size() > replicas_per_shard(local) &&
+         std::cmp_greater_equal(std::ranges::count_if(shard.members, confirms),
+                                local.settings.confirming_replicas) &&
          regions_with_copies(local, shard.shard) >= regions_with_copies(local, local.shard()) &&
          std::ranges::all_of(shard.members, &PlacedServer::has_data);
 }

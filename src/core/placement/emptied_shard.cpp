@@ -1,5 +1,6 @@
 #include "core/placement/emptied_shard.hpp"
 
+#include "core/data/destruction.hpp"
 #include "core/placement/shard_count.hpp"
 
 namespace vswim::core {
@@ -14,21 +15,27 @@ bool has_its_primary(const LocalNode& local) {
 
 }  // namespace
 
-// The primary is free once it is alone in its shard.
-void EmptiedShard::become_free() {
-  if (!has_its_primary(local_) || !shard_is_empty(local_) || is_in_new_shard(local_)) since_ = now_;
+void EmptiedShard::become_free(bool is_unneeded) {
+  if (!is_unneeded) since_ = now_;
   if (now_ < since_ + turn_of_replicas) return;
   out_.notice("this shard has no slots: leaving it, to be of use elsewhere");
   changes_.relocation.leave();
 }
 
 void EmptiedShard::tick() {
-  if (!changes_.may_move() || table_.awaits_cutover) return;  // No shard of a standby has slots.
+  if (table_.awaits_cutover) return;  // No shard of a standby has slots.
+  const bool rebalances = settings_.shards != 0 && settings_.rebalance;
+  if (rebalances && local_.is_remote(local_.self()) && !local_.leased())
+    return become_free(changes_.relocation.is_ready() && !changes_.manual.mode() &&
+                       may_abandon_shard(local_));
+  if (!changes_.may_move()) return;
   if (changes_.relocation.follows_primary()) {
     out_.notice("I'm a sub-replica! Reconfiguring myself to follow my primary to its shard");
     return changes_.relocation.join(view_.member(log_.primaryship()->node)->shard);
   }
-  if (settings_.shards != 0 && settings_.rebalance) return become_free();
+  // The primary is free once it is alone in its shard.
+  if (rebalances)
+    return become_free(has_its_primary(local_) && shard_is_empty(local_) && !is_in_new_shard(local_));
   const auto& taker = log_.last_taker();
   const bool is_at_rest =
       engine_.keys == 0 && jobs_.is_idle() && taker_.is_idle() && !lingering_.claims().owns_any();

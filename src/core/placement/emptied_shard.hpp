@@ -1,7 +1,7 @@
 // When a shard's last slot has gone to another shard, its members become replicas there, as in a native cluster. Each goes by its
 // own cluster-allow-replica-migration, and the replicas go first, so that nobody is elected for nothing. A replica whose primary has
 // gone follows it in any case. A server that has keys stays, because they may be nowhere else. With swim.rebalance the members
-// become free servers instead, unless they are needed as a new shard.
+// become free servers instead, unless they are needed as a new shard. So do the remote replicas of a new shard whose home is lost.
 #pragma once
 
 #include "core/failover/primary_changes.hpp"
@@ -20,7 +20,7 @@ class EmptiedShard : Component {
   void reset() { since_ = Instant::long_ago(); }
 
  private:
-  void become_free();
+  void become_free(bool is_unneeded);
 
   const PrimaryChanges& changes_;
   const SlotJobs& jobs_;

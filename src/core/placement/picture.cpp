@@ -35,6 +35,7 @@ Picture picture_of(const LocalNode& local) {
   Picture picture;
   const auto owners = local.shards_with_slots();
   const auto& settings = local.settings;
+  picture.confirming_replicas = settings.confirming_replicas;
   const bool replicas_migrate =
       settings.allow_replica_migration && settings.migration_barrier <= settings.replicas;
   for (const auto& [shard, members] : local.view.shards()) {

@@ -71,19 +71,14 @@ const PlacedShard& first_stop(const PlacedServer& server, const PlacedShard& vac
   return vacant;
 }
 
-std::ptrdiff_t copies_in(const std::vector<PlacedServer>& servers, const std::string& region) {
-  return std::ranges::count(servers, region, &PlacedServer::region);
-}
-
 // The copies of a shard are spread evenly over the regions, and the home gets the odd one.
 Plan place_across_regions(Picture picture, std::size_t replicas) {
   Plan plan;
   // It adds a server from a region in which the shard has no more than this many copies.
   const auto add_best = [&](PlacedShard& shard, std::size_t copies, bool only_at_home) {
-    if (copies > 0 && shard.members.size() > replicas) return false;
     const auto is_unwanted = [&](const PlacedServer& one) {
-      return std::cmp_greater(copies_in(shard.members, one.region), copies) ||
-             (copies == 0 && one.region.empty()) || (only_at_home && one.region != shard.home);
+      return copies_in(shard.members, one.region) > copies || (copies == 0 && one.region.empty()) ||
+             (only_at_home && one.region != shard.home);
     };
     const auto best = std::ranges::min_element(picture.free, {}, [&](const PlacedServer& one) {
       return std::pair(is_unwanted(one), cost(one, shard));
@@ -94,10 +89,19 @@ Plan place_across_regions(Picture picture, std::size_t replicas) {
     picture.free.erase(best);
     return true;
   };
+  for (auto& shard : picture.shards) {
+    while (!shard.home.empty() && add_best(shard, picture.confirming_replicas, true)) {
+    }
+  }
   for (std::size_t copies = 0; copies <= replicas; ++copies) {
-    for (auto& shard : picture.shards) add_best(shard, copies, true);
+    const auto has_room = [&](const PlacedShard& shard) {
+      return copies == 0 || shard.members.size() <= replicas;
+    };
+    for (auto& shard : picture.shards) {
+      if (has_room(shard)) add_best(shard, copies, true);
+    }
     for (bool has_added = true; std::exchange(has_added, false);) {
-      for (auto& shard : picture.shards) has_added |= add_best(shard, copies, false);
+      for (auto& shard : picture.shards) has_added |= has_room(shard) && add_best(shard, copies, false);
     }
   }
   return plan;
@@ -106,7 +110,12 @@ Plan place_across_regions(Picture picture, std::size_t replicas) {
 bool spans_regions(const Picture& picture) {
   std::set<std::string_view> regions;
   for (const auto& server : picture.free) regions.insert(server.region);
-  for (const auto& shard : picture.shards) regions.insert(shard.home);
+  for (const auto& shard : picture.shards) {
+    regions.insert(shard.home);
+    if (copies_in(shard.members, shard.home) > picture.confirming_replicas) continue;
+    for (const auto& member : shard.members)
+      regions.insert(member.region);  // They may fill the places that the home needs.
+  }
   regions.erase("");
   return regions.size() > 1;
 }
@@ -190,6 +199,10 @@ std::vector<Donor> donors_of(const Picture& picture) {
 
 }  // namespace
 
+std::size_t copies_in(const std::vector<PlacedServer>& servers, const std::string& region) {
+  return static_cast<std::size_t>(std::ranges::count(servers, region, &PlacedServer::region));
+}
+
 bool PlacedShard::keeps_its_primary() const {
   return std::ranges::find(members, primary, &PlacedServer::id) != members.end();
 }
@@ -204,16 +217,25 @@ std::vector<PlacedServer> PlacedShard::good_replicas() const {
   return good;
 }
 
-std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards) {
-  std::map<std::string, std::size_t> regions, hosts, zones;
+std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards,
+                                      std::size_t confirming_replicas) {
+  std::map<std::string, std::size_t> servers_in, regions, hosts, zones;
+  for (const auto& server : servers) ++servers_in[server.region];
+  enum class Shortage : std::uint8_t { none, remote_copies, confirmations };
+  // Returns what a region would lack as the home of one more shard.
+  const auto shortage_in = [&](const std::string& region) {
+    const auto homes = regions[region] + 1, confirming = homes * confirming_replicas;
+    if (region.empty() || confirming == 0 || servers_in[region] >= shards + confirming) return Shortage::none;
+    return servers_in[region] >= homes + confirming ? Shortage::remote_copies : Shortage::confirmations;
+  };
   std::vector<const PlacedServer*> left;
   left.reserve(servers.size());
   for (const auto& server : servers) left.push_back(&server);
   std::vector<ShardId> chosen;
   while (chosen.size() < shards && !left.empty()) {
     const auto order = [&](const PlacedServer* server) {
-      return std::tuple(server != servers.data(), regions[server->region], hosts[server->host],
-                        zones[server->zone], server->id);
+      return std::tuple(shortage_in(server->region), server != servers.data(), regions[server->region],
+                        hosts[server->host], zones[server->zone], server->id);
     };
     const auto best = std::ranges::min_element(left, {}, order);
     ++regions[(*best)->region];

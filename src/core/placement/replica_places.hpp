@@ -24,18 +24,24 @@ struct PlacedShard {
   std::vector<PlacedServer> good_replicas() const;
 };
 struct Picture {
-  std::vector<PlacedServer> free;    // alone in their shards, without slots; by id
-  std::vector<PlacedShard> shards;   // that have slots; by id
-  std::vector<PlacedShard> without;  // slots, but with replicas
+  std::vector<PlacedServer> free;       // alone in their shards, without slots; by id
+  std::vector<PlacedShard> shards;      // that have slots; by id
+  std::vector<PlacedShard> without;     // slots, but with replicas
+  std::size_t confirming_replicas = 0;  // A shard with fewer at home refuses writes.
 };
 
-// Spread over regions, then over hosts, then over zones. The first server is always among them.
-std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards);
+std::size_t copies_in(const std::vector<PlacedServer>& servers, const std::string& region);
+
+// Prefers regions that have enough servers to confirm writes. Among those, it takes the first server, and then spreads the
+// primaries over regions, hosts and zones, in that order.
+std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, std::size_t shards,
+                                      std::size_t confirming_replicas = 0);
 
 // Free servers go where `replicas` are not there yet: to the shard with the fewest first, to another host than the others of
 // their shard, and to another zone, if that can be had for all. Who is not named is not needed.
 // If a shard can wait, and a replica of a complete shard would suit it better, the free server replaces that replica instead.
-// With regions, each shard first gets a copy in every region, even beyond `replicas`, and never gives up its last one there.
+// With regions, each shard first gets enough replicas at home to confirm writes, and then a copy in every other region. Both may
+// exceed `replicas`. A shard never gives up its last copy in a region.
 // Orphans that get none of them take one replica each, of the shard that has most, which keeps at least one and at least
 // `barrier`. Among those of equal number: one that shares least with the orphan; then one whose zone is not the orphan's primary's, so that the orphaned shard spans two;
 // then one whose shard keeps as many zones as it has; then the lowest node id.

@@ -16,6 +16,36 @@ std::size_t shards_of_spare_servers(const Picture& picture, std::size_t shard_si
   return (available - std::min(available, missing)) / shard_size;
 }
 
+// Slots stay in their region, so a new shard gets any only where others are at home. It also has to confirm writes there.
+bool may_be_new_home(const Picture& picture, const std::string& region, std::size_t servers) {
+  const auto is_near = [&](const PlacedShard& shard) { return !regions_differ(shard.home, region); };
+  return region.empty() || picture.shards.empty() ||
+         (std::ranges::any_of(picture.shards, is_near) && servers > picture.confirming_replicas);
+}
+
+std::map<std::string, std::size_t> servers_by_region(const Picture& picture) {
+  std::map<std::string, std::size_t> servers;
+  for (const auto& server : picture.free) ++servers[server.region];
+  for (const auto* shards : {&picture.shards, &picture.without}) {
+    for (const auto& shard : *shards) {
+      for (const auto& server : shard.members) ++servers[server.region];
+    }
+  }
+  return servers;
+}
+
+// These regions have enough servers for the home of one shard, even if all other shards have their share of copies there.
+std::set<std::string, std::less<>> lasting_homes(const Picture& picture, std::size_t shards,
+                                                 std::size_t replicas) {
+  const auto servers_in = servers_by_region(picture);
+  std::set<std::string, std::less<>> regions;
+  for (const auto& [region, servers] : servers_in) {
+    const auto share = replicas / servers_in.size() + 1;
+    if (servers + share > shards * share + picture.confirming_replicas) regions.insert(region);
+  }
+  return regions;
+}
+
 }  // namespace
 
 std::set<ShardId> surplus_shards(const LocalNode& local, const Picture& picture) {
@@ -29,15 +59,27 @@ std::set<ShardId> surplus_shards(const LocalNode& local, const Picture& picture)
   const auto most =
       static_cast<std::size_t>(std::max(local.settings.shards, servers / (1 + local.settings.replicas)));
   if (!local.settings.rebalance || picture.shards.size() <= most) return {};
-  // The shards that lose most servers go first, and then the smallest. Moving their slots away does not change that order.
+  // The shards whose home becomes too small go first, then those that lose most servers, and then the smallest. Moving their slots
+  // away does not change that order.
   auto slots = local.slots_by_shard();
-  std::vector<std::tuple<std::ptrdiff_t, std::size_t, ShardId>> ranks;
+  auto servers_in = servers_by_region(picture);
+  std::vector<std::tuple<bool, std::ptrdiff_t, std::size_t, ShardId>> ranks;
   for (const auto& shard : picture.shards) {
     const auto draining = std::ranges::count_if(local.view.members_of(shard.shard),
                                                 [&](const NodeId& node) { return local.is_draining(node); });
-    ranks.emplace_back(-draining, slots[shard.shard].count(), shard.shard);
+    const bool can_confirm = shard.home.empty() || servers_in[shard.home] > picture.confirming_replicas;
+    ranks.emplace_back(can_confirm, -draining, slots[shard.shard].count(), shard.shard);
   }
   std::ranges::sort(ranks);
+  // The last shard of a home goes last, because its slots would leave the region for good.
+  std::map<std::string_view, ShardId> last_of_home;
+  for (const auto& rank : ranks)
+    last_of_home[local.home_of(std::get<ShardId>(rank))] = std::get<ShardId>(rank);
+  const auto homes = lasting_homes(picture, most, static_cast<std::size_t>(local.settings.replicas));
+  std::stable_partition(ranks.begin(), ranks.end(), [&](const auto& rank) {
+    const auto home = local.home_of(std::get<ShardId>(rank));
+    return !homes.contains(home) || last_of_home.at(home) != std::get<ShardId>(rank);
+  });
   ranks.resize(ranks.size() - most);
   std::set<ShardId> surplus;
   for (const auto& rank : ranks) surplus.insert(std::get<ShardId>(rank));
@@ -51,7 +93,10 @@ std::vector<PlacedShard> new_shards(const LocalNode& local, Picture picture) {
   if (count == 0) return {};
   // Shards that already have replicas come first, so that the choice stays the same while servers join.
   auto shards = picture.without;
-  std::erase_if(shards, [](const PlacedShard& shard) { return !shard.keeps_its_primary(); });
+  std::erase_if(shards, [&](const PlacedShard& shard) {
+    const auto servers = copies_in(shard.members, shard.home) + copies_in(picture.free, shard.home);
+    return !shard.keeps_its_primary() || !may_be_new_home(picture, shard.home, servers);
+  });
   std::ranges::stable_sort(shards, std::greater{}, [](const auto& shard) { return shard.members.size(); });
   shards.resize(std::min(shards.size(), count));
   picture.shards.insert(picture.shards.end(), shards.begin(), shards.end());
@@ -59,14 +104,12 @@ std::vector<PlacedShard> new_shards(const LocalNode& local, Picture picture) {
   auto& spare = picture.free;
   std::erase_if(spare, [&](const PlacedServer& server) { return needed.contains(server.id); });
   const auto wanted = std::min(count - shards.size(), spare.size() / (1 + replicas));
-  // Slots stay in their region, so a new shard gets any only where others are at home.
+  std::map<std::string, std::size_t> spares_in;
+  for (const auto& server : spare) ++spares_in[server.region];
   std::erase_if(spare, [&](const PlacedServer& server) {
-    const auto is_elsewhere = [&](const PlacedShard& shard) {
-      return regions_differ(shard.home, server.region);
-    };
-    return !picture.shards.empty() && std::ranges::all_of(picture.shards, is_elsewhere);
+    return !may_be_new_home(picture, server.region, spares_in.at(server.region));
   });
-  for (const auto& id : choose_primaries(spare, wanted)) {
+  for (const auto& id : choose_primaries(spare, wanted, picture.confirming_replicas)) {
     const auto& primary = *std::ranges::find(spare, id, &PlacedServer::shard);
     shards.push_back({id, {primary}, primary.id});
     shards.back().home = primary.region;

@@ -1,8 +1,10 @@
+#include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
 #include "base/rng.hpp"
 #include "core/placement/replica_places.hpp"
 #include "core/status/region_plan.hpp"
+#include "core/status/region_report.hpp"
 
 namespace vswim::core::status {
 namespace {
@@ -58,6 +60,64 @@ TEST_CASE("a promotion gives a slot that was moving to exactly one shard") {
     lost.copy(0).complete_slots.reset(0);
     CHECK(lost.owner_of_first_slot() == 0);
     CHECK(lost.plan().moving_slots == SlotSet(1));
+  }
+}
+
+TEST_CASE("the last shard may lack the keys that it has just received") {
+  LostEast lost;
+  lost.status.shards[0].slots.reset();
+  lost.copy(0).complete_slots.reset();
+  lost.status.shards[1].slots.set();
+  CHECK(lost.plan().moving_slots.count() == 100);
+  CHECK(regions_text(lost.status, "west").find("The RPO is unknown") != std::string::npos);
+}
+
+TEST_CASE("a complete shard gets another replica if its home cannot confirm writes") {
+  const auto server = [](std::uint8_t id, const char* region) {
+    return PlacedServer{.id = NodeId{{id}}, .shard = {}, .region = region};
+  };
+  Picture picture;
+  picture.shards = {
+      {.shard = ShardId{{1}}, .members = {server(1, "east"), server(2, "west")}, .home = "east"}};
+  picture.free = {server(3, "east"), server(4, "east")};
+  CHECK(plan_replicas(picture, 1, 1).empty());
+  picture.confirming_replicas = 1;
+  CHECK(plan_replicas(picture, 1, 1).size() == 1);
+}
+
+TEST_CASE("every shard of a new cluster can confirm writes if the sizes of the regions allow that") {
+  for (std::uint64_t seed = 1; seed <= 500; ++seed) {
+    Rng random(seed);
+    const std::size_t shards = 1 + random.below(4), replicas = 1 + random.below(4),
+                      confirming = 1 + random.below(replicas);
+    Picture picture;
+    picture.confirming_replicas = confirming;
+    for (std::size_t i = 0; i < shards * (1 + replicas); ++i)
+      picture.free.push_back({.id = random.id<NodeId>(),
+                              .shard = random.id<ShardId>(),
+                              .region = random.below(3) == 0 ? "west" : "east"});
+    const auto servers = picture.free;
+    const auto east = copies_in(servers, "east"), west = copies_in(servers, "west");
+    CAPTURE(seed, shards, confirming, east, west);
+    for (const auto& shard : choose_primaries(servers, shards, confirming)) {
+      const auto primary = std::ranges::find(picture.free, shard, &PlacedServer::shard);
+      picture.shards.push_back(
+          {.shard = shard, .members = {*primary}, .primary = primary->id, .home = primary->region});
+      picture.free.erase(primary);
+    }
+    for (const auto& [id, shard] : plan_replicas(picture, replicas, 1))
+      std::ranges::find(picture.shards, shard, &PlacedShard::shard)
+          ->members.push_back(*std::ranges::find(servers, id, &PlacedServer::id));
+
+    std::size_t writable = 0, spread = 0;
+    for (const auto& shard : picture.shards) {
+      writable += copies_in(shard.members, shard.home) > confirming ? 1 : 0;
+      spread += copies_in(shard.members, shard.home) < shard.members.size() ? 1 : 0;
+    }
+    CHECK(writable == std::min(shards, east / (1 + confirming) + west / (1 + confirming)));
+    if (std::min(east, west) >= shards &&
+        (east - shards) / confirming + (west - shards) / confirming >= shards)
+      CHECK(spread == shards);
   }
 }
 

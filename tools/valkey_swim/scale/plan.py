@@ -7,7 +7,7 @@ from typing import NamedTuple, Sequence
 from ..errors import Failure
 from ..progress import size_text
 from ..topology import SLOTS
-from .survey import Server, Survey
+from .survey import Server, Shard, Survey
 
 TOLERATED_IMBALANCE = 0.02  # The module moves no slots for less.
 NO_CANDIDATES = "too many of the servers that stay have replica-priority 0 or cluster-replica-no-failover yes"
@@ -52,6 +52,18 @@ def in_order_of_keeping(servers: list[Server]) -> list[Server]:
     return sorted(ordered, key=position.__getitem__)
 
 
+def extra_replicas(survey: Survey, shard: Shard, staying: list[Server]) -> list[Server]:
+    """A shard keeps enough servers at home to confirm writes, and its other copies stay spread evenly over the regions."""
+    servers = [server for server in shard.servers if server in staying]
+
+    def order_of_keeping(server: Server) -> tuple[bool, int, bool]:
+        rank = [one for one in servers if one.region == server.region].index(server)
+        is_remote = server.region != shard.servers[0].region
+        return is_remote or rank >= survey.candidates_needed, rank, is_remote
+
+    return sorted(servers, key=order_of_keeping)[survey.servers_per_shard:]
+
+
 def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
     if survey.is_set:
         raise Refusal("this is one data set, which has no shards; name the servers to remove with --drain")
@@ -64,8 +76,7 @@ def plan_for_shards(survey: Survey, shards: int, named: list[Server]) -> Plan:
     plan = Plan(shards, named + others[wanted:], others[:wanted])
     if len(others) < wanted or shards <= len(survey.shards):
         return plan
-    extra = [[server for server in shard.servers if server in plan.staying][survey.servers_per_shard:] for shard in survey.shards]
-    return plan._replace(released=[server for servers in extra for server in servers])
+    return plan._replace(released=[server for shard in survey.shards for server in extra_replicas(survey, shard, plan.staying)])
 
 
 def plan_for_servers(survey: Survey, named: list[Server]) -> Plan:
@@ -101,6 +112,15 @@ def make_plan(survey: Survey, shards: int | None, names: list[str]) -> Plan:
     return plan
 
 
+def failover_warnings(survey: Survey, plan: Plan) -> list[str]:
+    """A failover needs three voters, which all come from the shard's home region."""
+    homes = {shard.primary.region for shard in survey.shards if shard.primary} & {server.region for server in plan.drained}
+    remaining = [server for server in survey.servers if server not in plan.drained]
+    return [f"warning: fewer than three servers will remain{f' in region {home}' if home else ''}, so a primary that fails "
+            "will not be replaced automatically; add a server or an arbiter"
+            for home in sorted(homes) if sum(not home or server.region in (home, "") for server in remaining) < 3]
+
+
 def without_lost_servers(survey: Survey, plan: Plan) -> tuple[Survey, Plan]:
     """Leaves out the failed servers that have nothing to hand over, and that the plan does not need."""
     members = [server for shard in survey.shards for server in shard.servers]
@@ -131,8 +151,20 @@ def slot_work(survey: Survey, plan: Plan) -> str:
         return f"Waiting for the open slots {', '.join(open_slots)}; if nothing moves them, run valkey-cli --cluster fix"
     if moves:
         return f"Moving slots: {size_text(sum(move['bytes_left'] for move in moves))} left to copy; {state}"
+    if len(counts) < plan.shards and any(server.region for server in survey.servers):
+        state += f"; a new shard needs a server in each region, and {survey.candidates_needed} in a region that is already a home"
     is_done = len(counts) == plan.shards and sum(counts) == SLOTS and (is_balanced(survey) or not survey.rebalances)
     return "" if is_done else f"Waiting for slots to move: {state}"
+
+
+def obstacle_to_leaving(survey: Survey, shard: Shard, drained: set[str]) -> str:
+    candidates = [server for server in shard.servers if server.may_be_primary and server.id not in drained]
+    if len(candidates) < survey.candidates_needed:
+        return f", but {NO_CANDIDATES}"
+    home = shard.servers[0].region
+    if home and sum(server.region in (home, "") for server in candidates) < survey.candidates_needed:
+        return f", but too few servers stay in its home region {home}; add one there, or move the home with a switchover"
+    return ""
 
 
 def work_left(survey: Survey, plan: Plan) -> str:
@@ -150,9 +182,7 @@ def work_left(survey: Survey, plan: Plan) -> str:
         if sum(server.id not in drained for server in shard.servers) < survey.servers_per_shard:
             return f"Waiting for another replica of {shard.servers[0].name}"
         if leaving := [server.name for server in shard.servers if server.id in drained]:
-            candidates = sum(server.may_be_primary and server.id not in drained for server in shard.servers)
-            obstacle = f", but {NO_CANDIDATES}" if candidates < survey.candidates_needed else ""
-            return f"Waiting for {', '.join(leaving)} to leave the shard{obstacle}"
+            return f"Waiting for {', '.join(leaving)} to leave the shard{obstacle_to_leaving(survey, shard, drained)}"
         if 2 * sum(voter in remaining for voter in shard.voters) <= len(shard.voters):
             return f"Waiting for other servers to vote in the shard of {shard.servers[0].name}"
     if bound := [server.name for server in plan.drained if server.keys or server not in survey.spares]:
