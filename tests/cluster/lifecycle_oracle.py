@@ -11,7 +11,7 @@ A loss does not excuse a change that was already missing from all copies before 
 A copy outside the shard's home region counts only while its server runs. For a change that was not confirmed, it also does not
 count if a replica at home has kept running, because that one takes over without asking other regions.
 A promotion is a loss of all copies in the lost region. But neither it nor the loss of that region excuses a change from before
-the time that it reports, except in the slots that it reports as moving.
+the time that it reports, except in the slots that it reports as moving and those that were served in another region.
 """
 from collections import namedtuple
 
@@ -22,7 +22,8 @@ Copy = namedtuple("Copy", "addresses shard running jobs drained starting region"
 Survey = namedtuple("Survey", "began ended copies")
 Loss = namedtuple("Loss", "before after")  # the surveys around the action
 # `losses`: those that `safe_before` limits. `cut_off`: the addresses of replaced servers that may have served until it `ended`.
-Promotion = namedtuple("Promotion", "began ended safe_before moving_keys losses cut_off", defaults=[()])
+# `elsewhere`: the addresses outside the lost region.
+Promotion = namedtuple("Promotion", "began ended safe_before moving_keys losses elsewhere cut_off", defaults=[(), ()])
 
 
 class History:
@@ -53,8 +54,11 @@ class History:
         meanwhile = (o for o in self.served if loss.before.ended <= o.sent and o.replied < loss.after.ended)
         return copy.running and not (copy.starting and any(o.server not in copy.addresses for o in meanwhile))
 
+    def last_server(self, before):
+        return next((o.server for o in reversed(self.served) if o.sent < before), None)
+
     def counts(self, copy, loss):
-        last = next((o.server for o in reversed(self.served) if o.sent < loss.before.ended), None) if copy.region else None
+        last = self.last_server(loss.before.ended) if copy.region else None
         home = next((other.region for other in loss.after.copies if last in other.addresses), None)
         if home in (copy.region, None):
             return self.confirmed or self.runs(copy, loss)
@@ -107,7 +111,8 @@ def judge_jobs(key, operations, losses, confirmed, promotions=()):
         between = [one for one in promotions if change.sent < one.ended and one.began < look.replied]
         if any(key in one.moving_keys for one in between):
             continue
-        ruled_out = [loss for one in between if change.replied < one.safe_before for loss in one.losses]
+        promoted = [one for one in between if history.last_server(one.began) not in one.elsewhere]
+        ruled_out = [loss for one in promoted if change.replied < one.safe_before for loss in one.losses]
         excuses = (
             loss.before.ended for loss, shards in zip(losses, owners)
             if change.sent < loss.after.ended and loss not in ruled_out and history.is_excused(change, loss, shards)

@@ -218,7 +218,8 @@ class RegionActions:
             survey.copies.extend(self.copies.written_off(server) for server in self.servers if server not in others)
             self.losses.append(Loss(survey, survey))
             losses = self.losses[-1], self.region_losses.get(region)
-            self.promotions.append(Promotion(began, now(), reported_time(reply), moving_keys(reply, self.copies.keys), losses))
+            moving, elsewhere = moving_keys(reply, self.copies.keys), {one for one, its in self.regions.items() if its != region}
+            self.promotions.append(Promotion(began, now(), reported_time(reply), moving, losses, elsewhere))
             if happens(lambda: all(is_primary(server) or not server.alive() for server in successors), PATIENCE_S):
                 return chosen
         if chosen and not self.disks.failed.intersection(chosen):

@@ -39,6 +39,12 @@ class ScalingActions:
         self.add(beside=server)
         self.drain_server(server)
 
+    def scale_up(self, number):
+        """Adds the servers of a shard. The bits of the number choose their regions, which need not be balanced."""
+        one_per_region = list({server.config.get("swim.region"): server for server in self.servers}.values())
+        for bit in range(1 + self.deployment.replicas):
+            self.add(beside=one_per_region[(number >> bit) % len(one_per_region)])
+
     def scale_down(self, server):
         """Drains this server, and as many of the last ones as make up a shard with it."""
         shards = self.least_shards() - 1

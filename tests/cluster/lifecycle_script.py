@@ -124,7 +124,7 @@ class Script:
 def is_action(name, *arguments):
     if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING | REGION_WITH_TARGET or name == "freeze":
         return len(arguments) == 2 and arguments[0] in TARGETS and arguments[1].isdigit()
-    if name in WITH_NUMBER | REGION_WITH_NUMBER:
+    if name in WITH_NUMBER | REGION_WITH_NUMBER or name == "scale_up":
         return len(arguments) == 1 and arguments[0].isdigit()
     if name == "wait":
         return len(arguments) == 1 and arguments[0].replace(".", "", 1).isdigit()
@@ -182,7 +182,8 @@ def draw(seed):
             actions.append(("wait", str(seconds)))
     script = with_sidecars(Script(deployment, tuple(actions)), random.Random(f"sidecars {seed}"))
     script = with_scaling(script, random.Random(f"scaling {seed}"))
-    return with_freezes(with_regions(script, random.Random(f"regions {seed}")), random.Random(f"freezes {seed}"))
+    script = with_freezes(with_regions(script, random.Random(f"regions {seed}")), random.Random(f"freezes {seed}"))
+    return with_growth(script, random.Random(f"growth {seed}"))
 
 
 def across_regions(deployment, rng):
@@ -223,6 +224,17 @@ def with_scaling(script, rng):
     for name in rng.choices(list(SCALING), list(SCALING.values()), k=rng.choice((0, 0, 0, 1, 2, 3))):
         actions.insert(rng.randint(0, len(actions)), (name, rng.choice(TARGETS), str(rng.randrange(SERVERS_MAX))))
     return Script(script.deployment, tuple(actions))
+
+
+def with_growth(script, rng):
+    """The wait is about as long as a new shard takes to get its slots, so the next actions meet any stage of that."""
+    deployment = script.deployment
+    has_room = deployment.data_servers() + deployment.replicas < deployment.most_servers()
+    if deployment.rebalance == "no" or not has_room or rng.random() < 0.5:
+        return script
+    at = rng.randint(0, len(script.actions))
+    growth = ("scale_up", str(rng.randrange(2 ** (1 + deployment.replicas)))), ("wait", str(rng.randint(8, 20)))
+    return Script(deployment, script.actions[:at] + growth + script.actions[at:])
 
 
 def with_sidecars(script, rng):

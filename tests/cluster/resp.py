@@ -34,7 +34,9 @@ class Client:
 
     def answers_within(self, seconds):
         """Whether something of a reply has come by then; nothing is read."""
-        return self._at < len(self._buffer) or bool(select.select([self._socket], [], [], seconds)[0])
+        poller = select.poll()  # select() rejects descriptors above 1023, which a long run of a fuzzer reaches.
+        poller.register(self._socket, select.POLLIN)
+        return self._at < len(self._buffer) or bool(poller.poll(1000 * seconds))
 
     def read(self):
         """One reply; an error reply is returned, not raised."""

@@ -143,6 +143,14 @@ PINNED = {
         promote 0
         return_region
         switchover 0""",
+    "lost_region_during_growth": """
+        shards=1 replicas=1 files=always rebalance=yes regions=ew
+        scale_up 1
+        wait 9
+        lose_region primary 0
+        promote 0
+        wait 20
+        return_region""",
     "frozen_remote_replica_and_older_home": """
         shards=1 replicas=2 files=none regions=eew max_age=500 users=yes
         freeze replica 1
