@@ -316,10 +316,12 @@ def test_writes_that_a_primary_of_the_module_held_do_not_run_without_its_slots()
 
 
 def command_takeover(server, *words):
+    """Repeats the command if the server ends the wait, as the manual says."""
     try:
-        return str(Client(*server.address, timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", *words))
+        reply = str(Client(*server.address, timeout_s=30).ask("SWIM.FOLLOW", "TAKEOVER", *words))
     except OSError as problem:
         return str(problem)
+    return command_takeover(server, *words) if reply.startswith("UNBLOCKED") else reply
 
 
 if __name__ == "__main__":

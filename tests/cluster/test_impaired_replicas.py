@@ -26,8 +26,11 @@ def test_sentinel_failover_passes_over_a_preferred_replica_without_a_link(primar
         wait_verdict(good, "down", "writes-refused")
 
     def asks_for_a_failover():
-        ask(good.sentinel_port, "FAILOVER", NAME)
-        return next((server for server in (stale, good) if server.role() == "master"), None)
+        """Another request after the failover would start a second one."""
+        successor = next((server for server in (stale, good) if server.role() == "master"), None)
+        if not successor:
+            ask(good.sentinel_port, "FAILOVER", NAME)
+        return successor
 
     equal(wait_until(asks_for_a_failover, "a replica takes over", 60, every_s=1), good, "the new primary")
     equal(good.call("GET", "key"), "later", "the last write")

@@ -107,6 +107,7 @@ def test_a_user_with_a_rule_for_databases_is_routed(cluster):
     equal([increment(client), increment(client)], [None, [2]], "transactions")
 
 
+@pytest.mark.versions("8.0", "9.1", reason="the other servers refuse CLUSTER DISABLE")
 def test_a_transaction_does_not_outlast_the_cluster():
     primary = DataSet().start().primary()
     primary.call("SWIM.CLUSTER", "ENABLE")

@@ -150,7 +150,7 @@ def test_the_reference_has_every_command_and_file():
     reference, server = (ROOT / "docs/reference.md").read_text(), Server(new_folder(), "n0").start()
     subcommands = re.findall(r"^[A-Z][A-Z-]+", "\n".join(server.call("CLUSTER", "HELP")[1:]), re.M)
     forms = re.findall(r"^  ([A-Z]+(?: [A-Z]+)?)", "\n".join(server.call("SWIM.ALL", "HELP")), re.M)
-    files = [path.name for path in server.folder.glob("nodes.conf.swim*") if not path.name.endswith("tmp")]
+    files = [path.name for path in server.folder.glob("nodes.conf.swim*") if not path.name.endswith(("tmp", ".new"))]
     check(subcommands and forms and files, "the server has commands and files")
     patterns = [f"`(CLUSTER )?{name}[ `]" for name in subcommands] + [f"`SWIM.ALL {form}" for form in forms] + files
     equal([pattern for pattern in patterns if not re.search(pattern, reference)], [], "what the reference lacks")

@@ -458,6 +458,7 @@ def test_the_remedies_for_priority_zero_work():
     wait_verdict(primary, "at-risk", "no-failover")
     shut_down(primary)
     primary.start()
+    wait_until(lambda: "FAILOVER" in str(status(primary)["findings"]), "the status no longer advises waiting")
     follow(wait_verdict(primary, "down", "not-serving")["findings"][0], replica)
     still_serves(replica)
 

@@ -47,6 +47,12 @@ def test_an_empty_list_of_scrapers_admits_nobody(helm):
     equal((policies.count("kind: NetworkPolicy"), policies.count("ingress:")), (2, 1), "policies, and those that admit anybody")
 
 
+@pytest.mark.parametrize("grace_period, wait", [(150, 60), (600, 510)])
+def test_a_longer_grace_period_lets_an_only_copy_wait_longer(helm, grace_period, wait):
+    pods = render(helm, f"terminationGracePeriodSeconds={grace_period}", "-s", "templates/statefulset.yaml").stdout
+    check(f'- "{wait}"' in pods.partition("preStop:")[2], pods)
+
+
 def test_alerts_are_valid_and_about_their_own_release(helm, tmp_path):
     objects = render(helm, "metrics.prometheusOperator.enabled=true", "-s", "templates/prometheus.yaml").stdout
     rule = next(one for one in objects.split("\n---\n") if "kind: PrometheusRule" in one)

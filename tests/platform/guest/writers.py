@@ -84,7 +84,8 @@ class Writer(threading.Thread):
             pause, last = now - (last or now), now
             self.longest_pause = max(self.longest_pause, pause)
             if pause > NOTABLE_PAUSE_S:
-                print(f"{datetime.datetime.now():%T.%f} after {pause:.3f} s: {sorted(self.client.errors)}", file=sys.stderr)
+                slot, errors = key_slot(self.key.encode()), sorted(self.client.errors)
+                print(f"{datetime.datetime.now():%T.%f} slot {slot} after {pause:.3f} s: {errors}", file=sys.stderr)
             self.client.errors.clear()
             self.acknowledged += 1
             time.sleep(INTERVAL_S)
