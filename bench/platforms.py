@@ -28,7 +28,7 @@ from units import SIDECAR, configured_units  # noqa: E402
 from writing import writing  # noqa: E402
 
 PLATFORMS = ("systemd", "systemd-sidecar", "compose", "kubernetes-cluster", "kubernetes-set")
-BALLAST_PER_SHARD = 620  # With the replication backlog, these keys fill about 80 % of the pods' maxmemory.
+BALLAST_PER_SHARD = 620  # With the replication backlog, these keys fill about 75 % of the pods' maxmemory.
 SLOW_SYNCS = {"extraConfig": "rdb-key-save-delay 5000"}
 # With one replica, a shard would refuse confirmed writes until the server is back, and that wait would hide the failover.
 ONE_REPLICA = "swim.sync-shortage-refuses no"

@@ -207,7 +207,8 @@ def there_and_back(cluster: TwoRegions, rounds: int) -> Result:
 
 
 def is_quick_and_lossless(result: Result) -> bool:
-    return all(result[client]["longest_ms"] < 500 for client in CLIENTS) and not (result["lost_writes"] or result["full_syncs"])
+    has_faults = result["lost_writes"] or result["full_syncs"] or set(result["errors"]) - {"MOVED"}
+    return all(result[client]["longest_ms"] < 500 for client in CLIENTS) and not has_faults
 
 
 def measure_switchover(options: argparse.Namespace) -> Result:
