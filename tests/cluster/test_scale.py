@@ -6,7 +6,7 @@ import pytest
 
 from backups import NO_DELAY, TOOL
 from clusters import survives_a_loss
-from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
+from harness import Cluster, check, equal, load_keys, main, missing_keys, settles, wait_until
 from servers import Server
 from sets import DataSet
 from test_backup import LIBRARY
@@ -102,6 +102,17 @@ def test_a_new_shard_gets_the_functions_and_waits_for_its_replica():
     cluster.kill(cluster[:2])
     check_served(cluster[2:], keys, 1)
     equal(cluster.shards()[0][0].call("FCALL", "hello", 0), "hello", "the function")
+
+
+def test_scaling_is_not_finished_while_a_server_has_another_slot_map():
+    """Gossip cannot be delayed on purpose, so a replica announces the port of a server that knows no slots."""
+    cluster = pods(3, 2, shards=1)
+    (primary, (replica,), _), outsider = cluster.shards()[0], cluster[2]
+    outsider.config |= {"swim.seeds": address(outsider), "swim.shards": 0}
+    outsider.start()
+    replica.call("CONFIG", "SET", "cluster-announce-port", outsider.port)
+    wait_until(lambda: primary.nodes()[replica.id()].port == outsider.port, "the primary knows the port")
+    settles(lambda: check("to agree on who serves" in scale(primary, "--shards", 1, "--patience", 0, code=2), "the reason"))
 
 
 def test_an_extra_replica_becomes_part_of_a_new_shard():

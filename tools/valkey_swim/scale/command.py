@@ -13,7 +13,7 @@ from ..progress import Progress
 from .dumps import clear_drained_servers, save_moved_keys
 from .plan import Plan, Refusal, failover_warnings, make_plan, slot_work, without_lost_servers, work_left
 from .servers import apply, check_room, check_settings, copy_functions
-from .survey import Survey, take_survey
+from .survey import Survey, disagreement, take_survey
 
 REFUSED, UNFINISHED = 1, 2
 SHARDS_MAX = 1000
@@ -73,7 +73,8 @@ class Scaling:
         self.has_begun = True
         apply(survey, plan, access)
         has_heard = all(server.is_draining == (server in plan.drained) for server in survey.servers)
-        return plan, work_left(survey, plan) or ("" if has_heard else "Waiting for all servers to learn of the change")
+        work = work_left(survey, plan) or ("" if has_heard else "Waiting for all servers to learn of the change")
+        return plan, work or disagreement(survey, self._directory)
 
     def run(self, patience_s: float) -> Plan:
         """It gives up when the cluster has had no new shape for that long."""

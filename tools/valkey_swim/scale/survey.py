@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from ..connection import Connection, pairs
 from ..directory import TIMEOUT_S, Directory, naming, primaries_with_slots
+from ..topology import parse_nodes
 
 
 class Server(NamedTuple):
@@ -85,6 +86,19 @@ def parse_shard(shard: dict[str, Any], addresses: dict[str, str], own_hostnames:
     ]
     voters = [voter["id"] for voter in shard["voters"] if voter["role"] != "learner"]
     return Shard(shard["slot_count"], servers[0] if shard["primary"] else None, servers, voters, shard["moves"])
+
+
+def slot_map_at(address: str, directory: Directory) -> dict[str, list[tuple[int, int]]]:
+    with naming(address), Connection(address, directory.access, TIMEOUT_S) as connection:
+        return {node.id: node.slot_ranges for node in parse_nodes(connection.ask(directory.command, "NODES")) if node.slot_ranges}
+
+
+def disagreement(survey: Survey, directory: Directory) -> str:
+    """A survey is the view of one primary. Until gossip has reached the other servers, they may redirect to a drained one."""
+    first, *others = survey.servers
+    expected = slot_map_at(first.address, directory)
+    differing = next((server for server in others if slot_map_at(server.address, directory) != expected), None)
+    return f"Waiting for {first.name} and {differing.name} to agree on who serves the slots" if differing else ""
 
 
 def take_survey(directory: Directory) -> Survey:
