@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import resource
 import shutil
 import signal
@@ -206,6 +207,26 @@ def test_an_append_only_file_that_was_cut_short_gives_way(newest_mark):
             marks.write_bytes(old_marks)
         restart(cluster, data)
         equal([server.call("GET", "key") for server in data.servers], ["new" * 100] * 2, "values after the restart")
+
+
+@pytest.mark.also_on("8")
+def test_an_old_mark_does_not_make_an_append_only_file_seem_older():
+    with Cluster(3) as cluster:
+        data = DataSet(2, 1, config=APPEND_ONLY | {"repl-ping-replica-period": 3600}, of=cluster.servers).start()
+        cluster.wait_on_disk(data.servers)
+        write(data, "SET", "key", "old")
+        (replica,) = data.replicas()
+        (log,), marks = replica.folder.glob("appendonlydir/*.incr.aof"), replica.folder / "nodes.conf.swim.marks"
+        wait_until(lambda: f" {log.stat().st_size} ".encode() in marks.read_bytes(), "the first write is marked")
+        old_marks = marks.read_bytes()
+        transaction = [["MULTI"], ["INCR", "one"], ["SELECT", 1], ["INCR", "two"], ["EXEC"], ["SELECT", 0]]
+        data.primary().connect().pipeline(transaction * 10)
+        data.wait_replicated()
+        offset = replica.replication()["slave_repl_offset"]
+        cluster.kill()
+        marks.write_bytes(old_marks)
+        replica.start()
+        equal(wait_until(lambda: re.findall(r"up to offset (\d+)", replica.log()), "the file is loaded"), [offset], "its offset")
 
 
 @pytest.mark.parametrize("replica_ends", ["in order", "with the primary"])

@@ -1,12 +1,12 @@
 #include "module/replication/aof_files.hpp"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <array>
 #include <fstream>
 #include <iomanip>
 #include <sstream>
+#include <string_view>
+#include <utility>
 
 #include "base/hash.hpp"
 #include "module/server_api/numbers.hpp"
@@ -28,15 +28,13 @@ bool skip(std::istream& in, std::uint64_t bytes) {
   return static_cast<std::uint64_t>(in.ignore(static_cast<std::streamsize>(bytes)).gcount()) == bytes;
 }
 
-// A server puts these into its file as it needs them, whatever was in the stream.
-bool is_servers_own(const std::string& name) {
-  return std::ranges::any_of(std::array{"select", "multi", "exec"},
-                             [&](const char* own) { return ::strcasecmp(name.c_str(), own) == 0; });
-}
+struct AppendedCommand {
+  std::uint64_t bytes = 0;
+  bool is_select = false;
+};
 
-// Its bytes that count.
-std::optional<std::uint64_t> read_command(std::istream& in) {
-  constexpr std::uint64_t own_name_max = 6;
+std::optional<AppendedCommand> read_command(std::istream& in) {
+  constexpr std::string_view select = "SELECT";
   std::uint64_t bytes = 0;
   const auto words = read_count(in, '*', bytes);
   if (!words || *words == 0) return std::nullopt;
@@ -44,7 +42,7 @@ std::optional<std::uint64_t> read_command(std::istream& in) {
   for (std::uint64_t word = 0; word < *words; ++word) {
     const auto length = read_count(in, '$', bytes);
     if (!length) return std::nullopt;
-    const std::uint64_t kept = word == 0 && *length <= own_name_max ? *length : 0;
+    const std::uint64_t kept = word == 0 && *length == select.size() ? *length : 0;
     if (kept > 0) {
       name.resize(kept);
       in.read(name.data(), static_cast<std::streamsize>(kept));
@@ -52,7 +50,7 @@ std::optional<std::uint64_t> read_command(std::istream& in) {
     if (!skip(in, *length - kept) || in.get() != '\r' || in.get() != '\n') return std::nullopt;
     bytes += *length + line_end_bytes;
   }
-  return is_servers_own(name) ? 0 : bytes;
+  return AppendedCommand{bytes, name == select};
 }
 
 }  // namespace
@@ -77,13 +75,16 @@ std::optional<AofManifest> parse_manifest(std::istream& text) {
 }
 
 std::uint64_t replicated_bytes(std::istream& commands) {
+  // A server begins each file with a SELECT of its own. The later ones change the database, so the stream had them too.
+  bool awaits_own_select = commands.tellg() == 0;
   std::uint64_t all = 0;
   while (true) {
     for (std::string remark; commands.peek() == '#';)
       std::getline(commands, remark);  // aof-timestamp-enabled
-    const auto bytes = read_command(commands);
-    if (!bytes) return all;
-    all += *bytes;
+    const auto command = read_command(commands);
+    if (!command) return all;
+    const bool is_own = command->is_select && std::exchange(awaits_own_select, false);
+    if (!is_own) all += command->bytes;
   }
 }
 

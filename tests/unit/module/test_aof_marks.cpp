@@ -85,6 +85,16 @@ TEST_CASE("only whole commands of the stream count behind a mark") {
   CHECK(bytes_of(write + std::string(100, '\0')) == write.size());
 }
 
+TEST_CASE("transactions and changes of the database count after a mark") {
+  const std::string write(one_write), select = "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n";
+  const std::string transaction = "*1\r\n$5\r\nMULTI\r\n" + select + write + write + "*1\r\n$4\r\nEXEC\r\n";
+  const std::string elsewhere = "*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n" + write;
+  CHECK(bytes_of(transaction + elsewhere) == transaction.size() - select.size() + elsewhere.size());
+  std::istringstream file(transaction + elsewhere);
+  file.seekg(static_cast<std::streamoff>(transaction.size()));
+  CHECK(replicated_bytes(file) == elsewhere.size());
+}
+
 TEST_CASE("marks tell whether a file has all that its primary wrote") {
   MarkedFolder folder;
   const auto found = [&] { return folder.marks.find().value_or(AofMarks::Found{}); };
