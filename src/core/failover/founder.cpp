@@ -1,6 +1,7 @@
 #include "core/failover/founder.hpp"
 
 #include <iterator>
+#include <tuple>
 
 #include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
@@ -10,11 +11,41 @@ namespace vswim::core {
 namespace {
 
 // This register holds the founding until the id of the new shard is known.
-std::string intent_key(const LocalNode& local) { return "takeover-by:" + local.self().hex(); }
+std::string intent_key(const NodeId& node) { return "takeover-by:" + node.hex(); }
 
-std::uint32_t next_attempt(const LocalNode& local) {
+std::optional<Founding> intent_of(const LocalNode& local, const NodeId& node) {
+  const auto* text = local.view.global().value(intent_key(node));
+  return text == nullptr ? std::nullopt : parse_founding(*text);
+}
+
+// Returns the other shards that healthy servers have founded for a user in place of `old`. The intent counts too, because the
+// record of a founding may be too large for a datagram and then arrives later.
+std::map<ShardId, Founding> live_takeovers(const LocalNode& local, const ShardId& old) {
+  std::map<ShardId, Founding> takeovers;
+  for (const auto& [id, member] : local.view.members()) {
+    if (member.shard == old || member.shard == local.shard() || member.health != contract::Health::ok)
+      continue;
+    const auto* recorded = local.lineage.founding(member.shard);
+    const auto founding = recorded != nullptr ? std::optional(*recorded) : intent_of(local, id);
+    if (founding && founding->by_user && founding->of == old && !successor_of(local, member.shard))
+      takeovers.emplace(member.shard, *founding);
+  }
+  return takeovers;
+}
+
+// Of several takeovers that run at the same time, only the latest attempt with the newest data may serve.
+bool is_outranked(const LocalNode& local, const Founding& own) {
+  const auto rank = [](const ShardId& shard, const Founding& one) {
+    return std::tuple(one.attempt, one.version.term, one.version.offset, shard);
+  };
+  return std::ranges::any_of(live_takeovers(local, own.of), [&](const auto& rival) {
+    return rank(rival.first, rival.second) > rank(local.shard(), own);
+  });
+}
+
+std::uint32_t next_attempt(const LocalNode& local, const ShardId& old) {
   std::uint32_t attempt = 0;
-  for (const auto& shard : local.lineage.takeovers_of(local.shard()))
+  for (const auto& shard : local.lineage.takeovers_of(old))
     attempt = std::max(attempt, local.lineage.founding(shard)->attempt + 1);
   return attempt;
 }
@@ -30,14 +61,25 @@ std::optional<ShardId> repeated_takeover(const LocalNode& local, const Founding&
   return std::nullopt;
 }
 
+// Returns this node's own takeover if it has given way to another one without ever serving.
+const Founding* yielded_takeover(const LocalNode& local) {
+  const auto* own = local.lineage.founding(local.shard());
+  const auto* published = local.view.shard(local.shard());
+  const bool has_served = local.log.primaryship() || (published != nullptr && published->primary);
+  return own != nullptr && own->by_user && !has_served && successor_of(local, local.shard()) ? own : nullptr;
+}
+
 }  // namespace
 
 void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
+  // If the winner has died before this node could join it, this node repeats its own takeover, which still knows the slots.
+  const auto* yielded = by_user ? yielded_takeover(local_) : nullptr;
+  const ShardId old = yielded != nullptr ? yielded->of : local_.shard();
+  const SlotSet known_slots = yielded != nullptr ? yielded->slots : uses_.policy.slots_to_carry();
   const bool is_enabled = uses_.policy.is_enabled_as_cluster();
   uses_.policy.keep_enabled(is_enabled);
   // The saved gossip of a demoted server may be older than its demotion.
-  const SlotSet slots =
-      cutover::was_demoted(local_) ? SlotSet{} : chosen_slots.value_or(uses_.policy.slots_to_carry());
+  const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : chosen_slots.value_or(known_slots);
   const auto text =
       "this node creates a new shard with the " + std::to_string(slots.count()) + " slots of the old one. ";
   out_.warn(by_user ? "failover: TAKEOVER without a majority: " + text +
@@ -47,23 +89,31 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
                           "If the old shard is still serving elsewhere (split brain), the writes accepted "
                           "here are dropped when the two sides reconnect");
   const auto since_ms = local_.unix_ms(std::min(now_, uses_.kinship.leaseless_since()));
-  const bool was_primary = view_.primary_of(local_.shard()) == local_.self();
-  const Founding founding{local_.shard(),  engine_.offset, since_ms,   was_primary,         by_user,
-                          copy_.version(), slots,          is_enabled, next_attempt(local_)};
+  const bool was_primary = view_.primary_of(old) == local_.self();
+  const Founding founding{old,         engine_.offset, since_ms,
+                          was_primary, by_user,        copy_.version(),
+                          slots,       is_enabled,     next_attempt(local_, old)};
   has_founded_ = has_resumed_ = true;
-  if (by_user) operations_.save_gossip({local_.gossip_write(intent_key(local_), founding_text(founding))});
+  if (by_user)
+    operations_.save_gossip({local_.gossip_write(intent_key(local_.self()), founding_text(founding))});
   const auto then = [this, founding](const contract::Completed& done) {
     if (succeeded(done)) return record(founding);
-    gossip_.delete_register(intent_key(local_));
+    gossip_.delete_register(intent_key(local_.self()));
     out_.warn("failover: TAKEOVER failed: " + done.text);
   };
   uses_.rights.stand_aside(operations_.move_node(contract::RemoveFromShard{{}, local_.self()}, then));
 }
 
+bool Founder::is_taken_over() const {
+  const auto successor = uses_.kinship.winner_by_user();
+  return (successor && local_.has_live_member(*successor)) ||
+         (!live_takeovers(local_, local_.shard()).empty() && VSWIM_RULE(region_promotes_once));
+}
+
 void Founder::record(const Founding& founding) {
   contract::Batch batch;
   add_founding(batch, local_, local_.shard(), founding);
-  local_.add_if_changed(batch, intent_key(local_), std::nullopt);
+  local_.add_if_changed(batch, intent_key(local_.self()), std::nullopt);
   // After a crash, the server needs this to know that its files belong to an ancestor of its shard.
   operations_.save_gossip(std::move(batch));
   // Any server of the old shard that is still there gets a lease to hear of it and to stop serving.
@@ -74,15 +124,14 @@ void Founder::record(const Founding& founding) {
 void Founder::resume_after_restart() {
   if (has_resumed_ || !local_.leased() || !uses_.restart.may_propose()) return;
   if (!log_.primaryship()) {
-    const auto* text = view_.global().value(intent_key(local_));
-    const auto intent = text == nullptr ? std::nullopt : parse_founding(*text);
+    const auto intent = intent_of(local_, local_.self());
     const bool is_unrecorded = local_.only_member() && local_.lineage.founding(local_.shard()) == nullptr;
     if (intent && intent->of != local_.shard() && is_unrecorded && VSWIM_RULE(takeover_intent))
       record(*intent);
     return;
   }
   has_resumed_ = true;
-  gossip_.delete_register(intent_key(local_));
+  gossip_.delete_register(intent_key(local_.self()));
   // The servers of the old shard join when they know the primary, which has to compare its data with theirs before it serves.
   const auto key = key_text(ShardPrimaryKey{local_.shard()});
   if (local_.is_named() && local_.lineage.founding(local_.shard()) != nullptr &&
@@ -101,6 +150,8 @@ void Founder::name_first_primary() {
       operations_.save_gossip({local_.gossip_write(successor_key(local_.shard()), winner->hex())});
       return uses_.restart.delay_proposals(settings_.lease_ttl);
     }
+    if (founding->by_user && is_outranked(local_, *founding) && VSWIM_RULE(takeover_concurrent))
+      return uses_.restart.delay_proposals(Restart::retry_delay);
     // A repeated takeover also outranks the claims that an earlier founder makes while it is cut off.
     inherited = claim_batch(local_, founding->slots, founding->attempt);
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});

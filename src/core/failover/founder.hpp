@@ -28,7 +28,8 @@ class Founder : Component {
 
   // Without `chosen_slots`, the new shard gets the slots that this node knows the old one to have.
   void found(bool by_user, const std::optional<SlotSet>& chosen_slots = {});
-  void name_first_primary();  // of a new shard, whether it replaces another or not
+  bool is_taken_over() const;  // A live server has founded a shard for a user in place of this one.
+  void name_first_primary();   // of a new shard, whether it replaces another or not
   void join_winner();
   void on_facts(const NodeId& from);
 

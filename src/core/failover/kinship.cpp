@@ -26,12 +26,24 @@ std::optional<ShardId> strongest(const LocalNode& local, Kin kind, const Wanted&
   return first;
 }
 
-std::optional<ShardId> recorded_successor(const ClusterView& view, const ShardId& shard) {
+// If two founders did not know of each other, the register may name the shard that has since dissolved into the other one.
+std::optional<ShardId> direct_successor(const LocalNode& local, const ShardId& shard) {
+  const auto* text = local.view.global().value(successor_key(shard));
+  const auto named = text == nullptr ? std::nullopt : ShardId::parse(*text);
+  if (!named || !local.view.members_of(*named).empty() ||
+      local.view.global().value(successor_key(*named)) != nullptr)
+    return named;
+  for (const auto& other : local.lineage.takeovers_of(shard)) {
+    if (local.has_live_member(other) && VSWIM_RULE(takeover_survivor)) return other;
+  }
+  return named;
+}
+
+std::optional<ShardId> recorded_successor(const LocalNode& local, const ShardId& shard) {
   constexpr int longest_chain = 100;  // A faulty peer might publish a circle.
   std::optional<ShardId> last;
   for (int i = 0; VSWIM_RULE(heir) && i < longest_chain; ++i) {
-    const auto* text = view.global().value(successor_key(last.value_or(shard)));
-    const auto next = text == nullptr ? std::nullopt : ShardId::parse(*text);
+    const auto next = direct_successor(local, last.value_or(shard));
     if (!next) return last;
     last = next;
   }
@@ -115,9 +127,9 @@ bool Kinship::went_on() const {
 std::optional<ShardId> Kinship::winner_by_user() const { return successor_of(local_, local_.shard()); }
 
 std::optional<ShardId> successor_of(const LocalNode& local, const ShardId& shard) {
-  if (const auto successor = recorded_successor(local.view, shard)) return successor;
+  if (const auto successor = recorded_successor(local, shard)) return successor;
   for (const auto& [other, kin] : local.lineage.kin_of(shard)) {
-    const auto successor = kin == Kin::ancestor ? recorded_successor(local.view, other) : std::nullopt;
+    const auto successor = kin == Kin::ancestor ? recorded_successor(local, other) : std::nullopt;
     if (successor && local.has_live_member(*successor) && VSWIM_RULE(takeover_beats_substitute))
       return successor;
   }

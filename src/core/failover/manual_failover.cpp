@@ -81,8 +81,7 @@ void ManualFailover::on_message(const NodeId& from, const FailoverWish& request)
 // The request is repeated, so it must not start a second takeover.
 void ManualFailover::on_message(const NodeId& from, const PromotionRequest& request) {
   if (view_.member(from) == nullptr || request.shard != local_.shard() || mode() == Mode::takeover) return;
-  const auto successor = uses_.kinship.winner_by_user();
-  if (operations_.is_moving_node() || (successor && local_.has_live_member(*successor))) return;
+  if (operations_.is_moving_node() || uses_.founder.is_taken_over()) return;
   const auto reply = start(Mode::takeover);
   if (mode() == Mode::takeover) {
     attempt_->slots = request.slots;

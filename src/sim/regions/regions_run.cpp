@@ -58,6 +58,7 @@ class RegionsRun {
   // An import gives up waiting for a replica after 10 s. These seeds have a delay and a bound beyond that.
   bool has_long_delays() const { return settings_.seed % 8 == 5; }
   bool has_double_faults() const { return settings_.seed % 8 == 6; }
+  bool has_hurried_operator() const { return settings_.seed % 8 == 3; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
   ClusterSettings draw_world() {
@@ -350,6 +351,18 @@ class RegionsRun {
     if (settle("a restart of the home")) ledger_.expect_writes(began_, crashed, "a restart of the home");
   }
 
+  // Large gossip goes to only three servers, which may all be in the lost region.
+  void repeat_while_news_is_late(const std::vector<std::string>& command, Region to) {
+    cluster_.network().set_tap([](const Parcel& parcel) { return !parcel.stream; });
+    for (int round = 0; round < 10; ++round) {
+      cluster_.node(any_of(sides_[to])).command(command, {});
+      cluster_.run_for(milliseconds(500));
+      if (served_slots(sides_[to]) > core::slot_count)
+        violate("I20", "a repeated promotion has made a second primary");
+    }
+    cluster_.network().set_tap({});
+  }
+
   void promote(NodeIndex primary) {
     const Region lost = region_of(primary), to = 1 - lost;
     if (rng_.below(2) == 0) {
@@ -372,6 +385,7 @@ class RegionsRun {
     if (!since_ms) return violate("liveness", reply);
     const WorldTime since =
         asked + (Instant{} + milliseconds(*since_ms) - cluster_.node(coordinator).clock().read(asked));
+    if (has_hurried_operator()) repeat_while_news_is_late(command, to);
     if (rng_.below(2) == 0) {
       cluster_.run_for(up_to(seconds(4)));
       cluster_.node(any_of(sides_[to])).command(command, {});
