@@ -1,82 +1,19 @@
 #include "core/failover/founder.hpp"
 
 #include <iterator>
-#include <tuple>
 
+#include "core/failover/rival_takeovers.hpp"
 #include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 
 namespace vswim::core {
 
-namespace {
-
-// This register holds the founding until the id of the new shard is known.
-std::string intent_key(const NodeId& node) { return "takeover-by:" + node.hex(); }
-
-std::optional<Founding> intent_of(const LocalNode& local, const NodeId& node) {
-  const auto* text = local.view.global().value(intent_key(node));
-  return text == nullptr ? std::nullopt : parse_founding(*text);
-}
-
-// Returns the other shards that healthy servers have founded for a user in place of `old`. The intent counts too, because the
-// record of a founding may be too large for a datagram and then arrives later.
-std::map<ShardId, Founding> live_takeovers(const LocalNode& local, const ShardId& old) {
-  std::map<ShardId, Founding> takeovers;
-  for (const auto& [id, member] : local.view.members()) {
-    if (member.shard == old || member.shard == local.shard() || member.health != contract::Health::ok)
-      continue;
-    const auto* recorded = local.lineage.founding(member.shard);
-    const auto founding = recorded != nullptr ? std::optional(*recorded) : intent_of(local, id);
-    if (founding && founding->by_user && founding->of == old && !successor_of(local, member.shard))
-      takeovers.emplace(member.shard, *founding);
-  }
-  return takeovers;
-}
-
-// Of several takeovers that run at the same time, only the latest attempt with the newest data may serve.
-bool is_outranked(const LocalNode& local, const Founding& own) {
-  const auto rank = [](const ShardId& shard, const Founding& one) {
-    return std::tuple(one.attempt, one.version.term, one.version.offset, shard);
-  };
-  return std::ranges::any_of(live_takeovers(local, own.of), [&](const auto& rival) {
-    return rank(rival.first, rival.second) > rank(local.shard(), own);
-  });
-}
-
-std::uint32_t next_attempt(const LocalNode& local, const ShardId& old) {
-  std::uint32_t attempt = 0;
-  for (const auto& shard : local.lineage.takeovers_of(old))
-    attempt = std::max(attempt, local.lineage.founding(shard)->attempt + 1);
-  return attempt;
-}
-
-// A user repeats a takeover if its founder fails before it serves. Returns the shard that has resulted from that.
-std::optional<ShardId> repeated_takeover(const LocalNode& local, const Founding& own) {
-  for (const auto& shard : local.lineage.takeovers_of(own.of)) {
-    const auto* published = local.view.shard(shard);
-    const bool has_served = (published != nullptr && published->primary) || local.lineage.has_heirs(shard);
-    if (shard != local.shard() && has_served && local.lineage.founding(shard)->attempt >= own.attempt)
-      return shard;
-  }
-  return std::nullopt;
-}
-
-// Returns this node's own takeover if it has given way to another one without ever serving.
-const Founding* yielded_takeover(const LocalNode& local) {
-  const auto* own = local.lineage.founding(local.shard());
-  const auto* published = local.view.shard(local.shard());
-  const bool has_served = local.log.primaryship() || (published != nullptr && published->primary);
-  return own != nullptr && own->by_user && !has_served && successor_of(local, local.shard()) ? own : nullptr;
-}
-
-}  // namespace
-
 void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
-  // If the winner has died before this node could join it, this node repeats its own takeover, which still knows the slots.
-  const auto* yielded = by_user ? yielded_takeover(local_) : nullptr;
+  // If the winner has died before this node could join it, the founding of this node's shard still knows the slots.
+  const auto* yielded = by_user ? yielded_founding(local_) : nullptr;
   const ShardId old = yielded != nullptr ? yielded->of : local_.shard();
   const SlotSet known_slots = yielded != nullptr ? yielded->slots : uses_.policy.slots_to_carry();
-  const bool is_enabled = uses_.policy.is_enabled_as_cluster();
+  const bool is_enabled = yielded != nullptr ? yielded->is_enabled : uses_.policy.is_enabled_as_cluster();
   uses_.policy.keep_enabled(is_enabled);
   // The saved gossip of a demoted server may be older than its demotion.
   const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : chosen_slots.value_or(known_slots);
@@ -91,7 +28,7 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
   const auto since_ms = local_.unix_ms(std::min(now_, uses_.kinship.leaseless_since()));
   const bool was_primary = view_.primary_of(old) == local_.self();
   const Founding founding{old,         engine_.offset, since_ms,
-                          was_primary, by_user,        copy_.version(),
+                          was_primary, by_user,        version_for_takeover(local_),
                           slots,       is_enabled,     next_attempt(local_, old)};
   has_founded_ = has_resumed_ = true;
   if (by_user)
@@ -102,12 +39,6 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
     out_.warn("failover: TAKEOVER failed: " + done.text);
   };
   uses_.rights.stand_aside(operations_.move_node(contract::RemoveFromShard{{}, local_.self()}, then));
-}
-
-bool Founder::is_taken_over() const {
-  const auto successor = uses_.kinship.winner_by_user();
-  return (successor && local_.has_live_member(*successor)) ||
-         (!live_takeovers(local_, local_.shard()).empty() && VSWIM_RULE(region_promotes_once));
 }
 
 void Founder::record(const Founding& founding) {
@@ -139,6 +70,25 @@ void Founder::resume_after_restart() {
     operations_.write_gossip({local_.gossip_write(key, local_.self().hex())});
 }
 
+// A node that has left a replaced shard ends up in a new one if the successor fails before it has admitted the node. The node's
+// copy may be the last one. So the new shard waits for the successor as the old one did, and a user can repeat the takeover there.
+bool Founder::await_lost_successor() {
+  if (!copy_.owner() || engine_.keys == 0 || !VSWIM_RULE(takeover_stranded)) return false;
+  const auto successor = successor_of(local_, *copy_.owner());
+  const auto* takeover = successor ? local_.lineage.founding(*successor) : nullptr;
+  if (takeover == nullptr) return false;
+  Founding founding = *takeover;
+  founding.of = *copy_.owner();
+  founding.by_user = false;
+  out_.warn("failover: this node could not join " + local_.name_of(*successor) +
+            ", and waits for it. If its servers are lost for good, run CLUSTER FAILOVER TAKEOVER here");
+  contract::Batch batch{local_.gossip_write(successor_key(local_.shard()), successor->hex())};
+  add_founding(batch, local_, local_.shard(), founding);
+  operations_.save_gossip(std::move(batch));
+  uses_.restart.delay_proposals(settings_.lease_ttl);
+  return true;
+}
+
 void Founder::name_first_primary() {
   resume_after_restart();
   if (log_.primaryship() || !local_.leased() || local_.is_stopping() || !local_.only_member()) return;
@@ -162,6 +112,8 @@ void Founder::name_first_primary() {
           local_.self(), [](const auto&) {}, std::move(inherited));
       return uses_.restart.delay_proposals(Restart::retry_delay);
     }
+  } else if (await_lost_successor()) {
+    return;
   }
   uses_.restart.propose_self(std::move(inherited));
 }
@@ -181,8 +133,10 @@ std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) con
   return age == Age::equal || event.bytes == 0 ? std::nullopt : std::optional(event);
 }
 
-void Founder::on_facts(const NodeId& from) {
+void Founder::on_facts(const NodeId& from, const status::Facts& facts) {
   if (view_.member(from)->shard != uses_.kinship.winner()) return;
+  // A shard without a quorum cannot admit this node.
+  if (facts.lease_ms == 0 && VSWIM_RULE(takeover_winner_has_quorum)) return;
   heard_from_ = view_.member(from)->shard;
   heard_at_ = now_;
 }
@@ -207,9 +161,7 @@ void Founder::join_winner() {
   uses_.rights.lose_lease(by_user ? "a user has created another shard in place of this one"
                                   : "another shard serves in place of this one");
   // Its founder names itself only while it is the only member.
-  const auto* published = view_.shard(*winner);
-  if (!uses_.relocation.is_ready() || published == nullptr || !published->primary ||
-      !view_.primary_of(*winner))
+  if (!uses_.relocation.is_ready() || !has_published_primary(local_, *winner) || !view_.primary_of(*winner))
     return;
   if (VSWIM_RULE(takeover_winner_answers) && !has_just_answered(*winner)) return;
   out_.warn(local_.name_of(*winner) +

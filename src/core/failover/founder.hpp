@@ -28,15 +28,15 @@ class Founder : Component {
 
   // Without `chosen_slots`, the new shard gets the slots that this node knows the old one to have.
   void found(bool by_user, const std::optional<SlotSet>& chosen_slots = {});
-  bool is_taken_over() const;  // A live server has founded a shard for a user in place of this one.
-  void name_first_primary();   // of a new shard, whether it replaces another or not
+  void name_first_primary();  // of a new shard, whether it replaces another or not
   void join_winner();
-  void on_facts(const NodeId& from);
+  void on_facts(const NodeId& from, const status::Facts& facts);
 
  private:
   std::optional<status::Event> loss_by_joining(const ShardId& winner) const;
   void record(const Founding& founding);
   void resume_after_restart();
+  bool await_lost_successor();
   bool has_just_answered(const ShardId& shard);
 
   Uses uses_;

@@ -26,13 +26,25 @@ std::optional<ShardId> strongest(const LocalNode& local, Kin kind, const Wanted&
   return first;
 }
 
+// If the founder of `shard` has failed, a user may have repeated the takeover at another server.
+std::optional<ShardId> live_repetition(const LocalNode& local, const ShardId& shard) {
+  const auto* failed = local.lineage.founding(shard);
+  if (failed == nullptr || local.has_live_member(shard)) return std::nullopt;
+  for (const auto& other : local.lineage.takeovers_of(failed->of)) {
+    if (local.lineage.founding(other)->attempt > failed->attempt && local.has_live_member(other) &&
+        local.view.global().value(successor_key(other)) == nullptr && VSWIM_RULE(takeover_repetition))
+      return other;
+  }
+  return std::nullopt;
+}
+
 // If two founders did not know of each other, the register may name the shard that has since dissolved into the other one.
 std::optional<ShardId> direct_successor(const LocalNode& local, const ShardId& shard) {
   const auto* text = local.view.global().value(successor_key(shard));
   const auto named = text == nullptr ? std::nullopt : ShardId::parse(*text);
-  if (!named || !local.view.members_of(*named).empty() ||
-      local.view.global().value(successor_key(*named)) != nullptr)
-    return named;
+  if (!named || local.view.global().value(successor_key(*named)) != nullptr) return named;
+  if (const auto repetition = live_repetition(local, *named)) return repetition;
+  if (!local.view.members_of(*named).empty()) return named;
   for (const auto& other : local.lineage.takeovers_of(shard)) {
     if (local.has_live_member(other) && VSWIM_RULE(takeover_survivor)) return other;
   }

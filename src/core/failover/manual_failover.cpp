@@ -1,5 +1,6 @@
 #include "core/failover/manual_failover.hpp"
 
+#include "core/failover/rival_takeovers.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
@@ -81,7 +82,7 @@ void ManualFailover::on_message(const NodeId& from, const FailoverWish& request)
 // The request is repeated, so it must not start a second takeover.
 void ManualFailover::on_message(const NodeId& from, const PromotionRequest& request) {
   if (view_.member(from) == nullptr || request.shard != local_.shard() || mode() == Mode::takeover) return;
-  if (operations_.is_moving_node() || uses_.founder.is_taken_over()) return;
+  if (operations_.is_moving_node() || replaced_shards(local_).contains(local_.shard())) return;
   const auto reply = start(Mode::takeover);
   if (mode() == Mode::takeover) {
     attempt_->slots = request.slots;

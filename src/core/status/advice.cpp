@@ -4,6 +4,7 @@
 #include <tuple>
 
 #include "base/joined.hpp"
+#include "core/status/lost_successor.hpp"
 #include "core/status/places.hpp"
 #include "core/status/region_advice.hpp"
 #include "core/status/unowned.hpp"
@@ -27,12 +28,6 @@ std::vector<const Node*> replicas(const Shard& shard, bool there) {
     if (&node != shard.primary() && (!node.failed() && node.facts) == there) found.push_back(&node);
   }
   return found;
-}
-
-// Whether their processes run nobody can tell from here.
-std::string start_again(const std::string& nodes) {
-  return "start " + nodes +
-         " again (if it is running, its log says why it cannot rejoin; if it hangs, kill it first)";
 }
 
 std::string cluster_command(const Cluster& cluster, const std::string& subcommand) {
@@ -192,21 +187,6 @@ std::string remedy_of_stranded(const Cluster& cluster, const Shard& shard) {
   const auto& taker = target->nodes.front();
   if (!taker.facts) return start_again(taker.address) + or_forget(cluster, taker);
   return "complete the move, which transfers no keys: " + setslot(taker, "NODE " + taker.id.hex());
-}
-
-// The servers of a replaced shard wait for its successor, even if that has failed before they could join it.
-std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down) {
-  for (const auto& old : cluster.shards) {
-    if (!old.successor || old.is_replaced || (&old != &down && old.successor != down.id)) continue;
-    const Node* survivor = best_survivor(old, true);
-    if (survivor == nullptr) continue;
-    const Shard* successor = cluster.find(*old.successor);
-    return (successor == nullptr ? "the server that took over has been forgotten; "
-                                 : start_again(successor->nodes.front().address) +
-                                       "; only if it and its replicas are lost for good, ") +
-           "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
-  }
-  return std::nullopt;
 }
 
 std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
@@ -387,6 +367,12 @@ std::string slots_shown(const SlotSet& slots) {
   const auto text = slots_text(slots, ranges_max);
   const bool all = text.find("...") == std::string::npos;
   return all ? text : text + " (" + std::to_string(slots.count()) + ")";
+}
+
+// This node cannot tell whether their processes are running.
+std::string start_again(const std::string& nodes) {
+  return "start " + nodes +
+         " again (if it is running, its log says why it cannot rejoin; if it hangs, kill it first)";
 }
 
 std::string shard_name(const Cluster& cluster, const Shard& shard) {

@@ -14,6 +14,7 @@ std::string command_of(const Waiting& waiting);                       // to past
 std::string remedy(const Cluster& cluster, const Finding& finding);   // one sentence, or a command
 std::string shard_name(const Cluster& cluster, const Shard& shard);   // "shard 2 (slots 5461-10922)"
 std::string slots_shown(const SlotSet& slots);
+std::string start_again(const std::string& nodes);  // the advice to restart these servers
 
 // The valkey-cli command line that runs this command on that server.
 std::string at(const Node& node, const std::string& command);

@@ -36,7 +36,7 @@ struct Shard {
   bool has_primary = false;
   std::string home;
   std::optional<ShardId> successor;  // A takeover has created that shard in place of this one.
-  bool is_replaced = false;          // The successor has a live member.
+  bool is_replaced = false;          // A takeover of this shard has a live server.
   std::optional<Event> failover;     // the last one
   std::optional<Event> dropped;      // the last writes that a server lost when it gave way to this shard
 

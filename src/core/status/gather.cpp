@@ -1,6 +1,7 @@
 #include "core/status/gather.hpp"
 
 #include "base/text.hpp"
+#include "core/failover/rival_takeovers.hpp"
 #include "core/formation/places.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/status/module_warnings.hpp"
@@ -134,6 +135,7 @@ void add_region_facts(const Components& c, Facts& facts) {
     return one.state == SlotState::taking_over || one.state == SlotState::importing;
   });
   facts.arriving_slots |= active & ~facts.complete_slots;
+  if (const auto* yielded = yielded_founding(c.local)) facts.complete_slots = yielded->slots;
   facts.home = c.local.home_of(c.local.shard());
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }
@@ -218,7 +220,7 @@ Facts own_facts(const Components& c) {
   const bool leased = c.local.clock.now < lease_until;
   Facts facts;
   facts.offset = candidate_offset(c.local);
-  facts.version = c.local.copy.version();
+  facts.version = version_for_takeover(c.local);
   facts.lease_ms = leased ? static_cast<std::uint64_t>((lease_until - c.local.clock.now).ms()) : 0;
   facts.serves = c.local.primary_here && leased;
   facts.refuses_writes =
@@ -289,12 +291,13 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
                                        static_cast<std::size_t>(c.local.settings.replicas), known);
   }
   auto slots = c.local.slots_by_shard();
+  const auto replaced = replaced_shards(c.local);
   for (const auto& [id, members] : c.local.view.shards()) {
     Shard shard;
     shard.id = id;
     shard.slots = slots[id];
     shard.successor = successor_of(c.local, id);
-    shard.is_replaced = shard.successor && c.local.has_live_member(*shard.successor);
+    shard.is_replaced = replaced.contains(id);
     const auto primary = c.local.view.primary_of(id);
     shard.has_primary = primary.has_value();
     for (const auto& member : members)

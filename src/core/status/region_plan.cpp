@@ -3,11 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "base/joined.hpp"
 #include "base/mutation.hpp"
 #include "core/status/advice.hpp"
+#include "core/status/lost_successor.hpp"
 #include "core/status/region_advice.hpp"
 
 namespace vswim::core::status {
@@ -127,20 +129,42 @@ std::string why_no_move(const Shard& shard, const RegionMove& move) {
   return "has no primary that answers and serves";
 }
 
-// If a promoted server has died before the others could join it, the next promotion gets the slots that it has claimed.
-void take_slots_from_lost_successors(Cluster& cluster, const RegionMove& move) {
+// If a promoted server has died before the others could join it, they may be in several shards by now. The one with the newest
+// copy stands for all of them, and gets the slots that the lost server has claimed.
+void replace_lost_successor(Cluster& cluster, const ShardId& successor, const RegionMove& move) {
+  const auto waits = [&](const Shard& shard) { return awaits_failed(shard, successor); };
+  const auto moves = [&](const Shard& shard) { return waits(shard) && is_to_move(cluster, shard, move); };
+  const Shard* lost = cluster.find(successor);
+  const bool is_in_lost_region =
+      lost == nullptr || std::ranges::count(lost->nodes, move.from, &Node::region) > 0;
+  if (!is_in_lost_region && std::ranges::none_of(cluster.shards, moves)) return;
+  const Shard waiting = servers_awaiting(cluster, successor);
+  const Node* best = best_copy(waiting, move.to);
+  if (best == nullptr) return;
+  const auto is_chosen = [&](const Shard& shard) {
+    return std::ranges::count(shard.nodes, best->id, &Node::id) > 0;
+  };
+  Shard& chosen = *std::ranges::find_if(cluster.shards, is_chosen);
+  chosen.home = move.from;
   for (auto& shard : cluster.shards) {
-    if (!shard.successor || shard.is_replaced || !is_to_move(cluster, shard, move)) continue;
-    const auto lost = std::ranges::find(cluster.shards, *shard.successor, &Shard::id);
-    if (lost != cluster.shards.end() && best_copy(shard, move.to) != nullptr)
-      shard.slots |= std::exchange(lost->slots, {});
+    if (&shard == &chosen || (!waits(shard) && shard.id != successor)) continue;
+    chosen.slots |= std::exchange(shard.slots, {});
+    for (auto& node : shard.nodes) node.facts.reset();
   }
+}
+
+void replace_lost_successors(Cluster& cluster, const RegionMove& move) {
+  std::set<ShardId> successors;
+  for (const auto& shard : cluster.shards) {
+    if (shard.successor && !shard.is_replaced) successors.insert(*shard.successor);
+  }
+  for (const auto& successor : successors) replace_lost_successor(cluster, successor, move);
 }
 
 }  // namespace
 
 RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
-  take_slots_from_lost_successors(cluster, move);
+  if (move.may_take_over) replace_lost_successors(cluster, move);
   RegionPlan plan;
   std::vector<std::pair<const Shard*, const Facts*>> copies;
   for (const auto& shard : cluster.shards) {

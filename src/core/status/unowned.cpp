@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "core/status/advice.hpp"
+#include "core/status/lost_successor.hpp"
 
 namespace vswim::core::status {
 
@@ -92,6 +93,10 @@ std::string way_to_assign(const Cluster& cluster) {
 }  // namespace
 
 std::string remedy_of_unowned(const Cluster& cluster) {
+  for (const auto& shard : cluster.shards) {
+    if (!shard.successor || cluster.find(*shard.successor) != nullptr) continue;
+    if (auto remedy = remedy_of_lost_successor(cluster, shard)) return std::move(*remedy);
+  }
   const bool may_be_replaced = cluster.policy.can_be_demoted && cluster.unowned().all() &&
                                std::ranges::any_of(cluster.shards, keeps_keys);
   return (may_be_replaced ? "if a standby has taken over, assign no slots here, and make this cluster follow "

@@ -1,0 +1,85 @@
+#include "core/failover/rival_takeovers.hpp"
+
+#include <tuple>
+
+#include "core/failover/kinship.hpp"
+
+namespace vswim::core {
+
+namespace {
+
+// Returns the shards that healthy servers have founded for a user, and that have not given way. The intent counts too, because the
+// record of a founding may be too large for a datagram and then arrives later.
+std::map<ShardId, Founding> live_takeovers(const LocalNode& local) {
+  std::map<ShardId, Founding> takeovers;
+  for (const auto& [id, member] : local.view.members()) {
+    if (member.health != contract::Health::ok) continue;
+    const auto* recorded = local.lineage.founding(member.shard);
+    const auto founding = recorded != nullptr ? std::optional(*recorded) : intent_of(local, id);
+    if (founding && founding->by_user && founding->of != member.shard && !successor_of(local, member.shard))
+      takeovers.emplace(member.shard, *founding);
+  }
+  return takeovers;
+}
+
+}  // namespace
+
+std::string intent_key(const NodeId& node) { return "takeover-by:" + node.hex(); }
+
+std::optional<Founding> intent_of(const LocalNode& local, const NodeId& node) {
+  const auto* text = local.view.global().value(intent_key(node));
+  return text == nullptr ? std::nullopt : parse_founding(*text);
+}
+
+bool has_published_primary(const LocalNode& local, const ShardId& shard) {
+  const auto* published = local.view.shard(shard);
+  return published != nullptr && published->primary;
+}
+
+std::set<ShardId> replaced_shards(const LocalNode& local) {
+  std::set<ShardId> replaced;
+  for (const auto& [shard, members] : local.view.shards()) {
+    const auto successor = successor_of(local, shard);
+    if (successor && local.has_live_member(*successor)) replaced.insert(shard);
+  }
+  for (const auto& [shard, founding] : live_takeovers(local)) {
+    if (VSWIM_RULE(region_promotes_once)) replaced.insert(founding.of);
+  }
+  return replaced;
+}
+
+std::uint32_t next_attempt(const LocalNode& local, const ShardId& old) {
+  std::uint32_t attempt = 0;
+  for (const auto& shard : local.lineage.takeovers_of(old))
+    attempt = std::max(attempt, local.lineage.founding(shard)->attempt + 1);
+  return attempt;
+}
+
+bool is_outranked(const LocalNode& local, const Founding& own) {
+  const auto rank = [](const ShardId& shard, const Founding& one) {
+    return std::tuple(one.attempt, one.version.term, one.version.offset, shard);
+  };
+  return std::ranges::any_of(live_takeovers(local), [&](const auto& rival) {
+    return rival.second.of == own.of && rank(rival.first, rival.second) > rank(local.shard(), own);
+  });
+}
+
+std::optional<ShardId> repeated_takeover(const LocalNode& local, const Founding& own) {
+  for (const auto& shard : local.lineage.takeovers_of(own.of)) {
+    const bool has_served = has_published_primary(local, shard) || local.lineage.has_heirs(shard);
+    if (shard != local.shard() && has_served && local.lineage.founding(shard)->attempt >= own.attempt)
+      return shard;
+  }
+  return std::nullopt;
+}
+
+const Founding* yielded_founding(const LocalNode& local) {
+  const bool has_served = local.log.primaryship() || has_published_primary(local, local.shard());
+  return !has_served && successor_of(local, local.shard()) ? local.lineage.founding(local.shard()) : nullptr;
+}
+
+DataVersion version_for_takeover(const LocalNode& local) {
+  return yielded_founding(local) != nullptr ? local.copy.version_in_ancestor() : local.copy.version();
+}
+
+}  // namespace vswim::core

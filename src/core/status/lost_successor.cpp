@@ -1,0 +1,33 @@
+#include "core/status/lost_successor.hpp"
+
+#include "core/status/advice.hpp"
+#include "core/status/waiting.hpp"
+
+namespace vswim::core::status {
+
+bool awaits_failed(const Shard& shard, const ShardId& successor) {
+  return shard.successor == successor && !shard.is_replaced;
+}
+
+Shard servers_awaiting(const Cluster& cluster, const ShardId& successor) {
+  Shard all;
+  for (const auto& shard : cluster.shards) {
+    if (awaits_failed(shard, successor))
+      all.nodes.insert(all.nodes.end(), shard.nodes.begin(), shard.nodes.end());
+  }
+  return all;
+}
+
+std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down) {
+  const ShardId id = down.successor.value_or(down.id);
+  const Shard waiting = servers_awaiting(cluster, id);
+  const Node* survivor = best_survivor(waiting, true);
+  if (survivor == nullptr) return std::nullopt;
+  const Shard* successor = cluster.find(id);
+  return (successor == nullptr ? "the server that took over has been forgotten; "
+                               : start_again(successor->nodes.front().address) +
+                                     "; only if it and its replicas are lost for good, ") +
+         "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
+}
+
+}  // namespace vswim::core::status

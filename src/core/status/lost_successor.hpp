@@ -1,0 +1,15 @@
+// The servers of a replaced shard wait for its successor, even if that has failed before they could join it. These pure functions
+// find those servers in a status, and say how to continue with one of them.
+#pragma once
+
+#include "core/status/cluster_status.hpp"
+
+namespace vswim::core::status {
+
+bool awaits_failed(const Shard& shard, const ShardId& successor);
+// Returns the servers that wait for `successor`, as if they were in one shard. Some may have left their shard while trying to join.
+Shard servers_awaiting(const Cluster& cluster, const ShardId& successor);
+// `down` is either the lost successor or a shard that waits for it.
+std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down);
+
+}  // namespace vswim::core::status
