@@ -143,6 +143,15 @@ PINNED = {
         promote 0
         return_region
         switchover 0""",
+    "both_regions_lost_in_turn": """
+        shards=1 replicas=3 files=always regions=eeew
+        wait 1
+        lose_region primary 0
+        promote 0
+        start_all
+        lose_region primary 0
+        promote 0
+        return_region""",
     "lost_region_during_growth": """
         shards=1 replicas=1 files=always rebalance=yes regions=ew
         scale_up 1

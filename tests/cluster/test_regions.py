@@ -201,6 +201,34 @@ def test_a_promotion_is_repeated_after_the_promoted_server_has_died():
         equal(wait_until(lambda: survivor.call("GET", tag_of(0)), "the older copy is served", LIMIT_S), "value", "the key")
 
 
+@pytest.mark.parametrize("forgets", [False, True], ids=["known", "forgotten"])
+def test_the_former_home_is_promoted_after_the_new_one_has_died_while_it_was_joining(forgets):
+    """A request to join needs 40 ms to cross the link, so a returning server usually leaves its shard and is never admitted."""
+    with TwoRegions(3, 1, {"appendonly": "yes", "appendfsync": "always"}) as cluster:
+        home, promoted = cluster.assemble()[0], cluster.west[0]
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", tag_of(0), "value"), "a write")
+        cluster.wait_replicated()
+        node = promoted.id()
+        for server in cluster.east:
+            server.lose()
+        move(promoted, *PROMOTE)
+        wait_until(lambda: promoted.call("GET", tag_of(0)), "the promoted server serves", LIMIT_S)
+        cluster.east.start()
+        wait_until(lambda: any("following it" in s.log() for s in cluster.east), "a server begins to join", LIMIT_S, 0.002)
+        promoted.lose()
+        for server in cluster.east if forgets else []:
+            wait_until(lambda: server.call("CLUSTER", "FORGET", node), "the promoted server is forgotten", LIMIT_S)
+
+        def promote_again():
+            ask_patiently(home, "SWIM.REGION", "PROMOTE", "FROM", "west")
+            return [server for server in cluster.east if server.ask("GET", tag_of(0)) == "value"]
+
+        successor, = wait_until(promote_again, "an old copy is served", 2 * LIMIT_S, every_s=2)
+        for server in cluster.east:
+            wait_until(lambda: server is successor or server.replication().get("master_link_status") == "up", "a link", LIMIT_S)
+
+
 def test_a_region_is_removed():
     with TwoRegions(2, 2).form(shards=1) as cluster:
         east, west = cluster.east, cluster.west

@@ -1,0 +1,182 @@
+// Events after which no region has to be promoted by force: failovers, partitions, slot moves, switchovers and restarts.
+#include "sim/regions/run_state.hpp"
+
+namespace vswim::sim {
+
+void RegionsRun::lose_primary(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  const auto kind = rng_.below(3);
+  if (kind == 0) {
+    cluster_.crash(primary);
+    cluster_.node(primary).say_last_words({});
+  } else if (kind == 1) {
+    cluster_.stop(primary, seconds(3));
+  } else {  // It stays in touch with a replica, for whose copy it must not vouch.
+    const NodeIndex companion = any_of(members(shard, 1 - region_of(primary)));
+    ledger_.checks_reads = !world_.serve_without_majority;  // That setting allows split brain here.
+    cluster_.isolate(primary);
+    cluster_.isolate(companion);
+    cluster_.mend(primary, companion);
+  }
+  cluster_.run_for(seconds(4));
+  const auto successor = cluster_.primary_of(shard);
+  if (!successor || region_of(*successor) != region_of(primary))
+    violate("I36", "no replica at home has taken over");
+  settle("the loss of a primary");
+  ledger_.checks_reads = true;
+}
+
+void RegionsRun::cut_link(NodeIndex /*primary*/) {
+  const auto failed = ledger_.failed_writes;
+  cluster_.split(sides_[0], sides_[1]);
+  cluster_.run_for(up_to(seconds(15)));
+  if (settle("a partition") && ledger_.failed_writes != failed)
+    violate("I36", "a partition has failed writes at home");
+}
+
+void RegionsRun::move_slot() {
+  const core::Slot slot = ledger_.any_slot();
+  const auto source = ledger_.server_of(slot);
+  for (NodeIndex target = 0; source && target < cluster_.size(); ++target) {
+    if (target == source || !cluster_.serves(target)) continue;
+    const auto number = std::to_string(slot);
+    cluster_.node(*source).command(
+        {"MIGRATESLOTS", "SLOTSRANGE", number, number, "NODE", cluster_.node(target).id().hex()}, {});
+  }
+}
+
+// The log and the data reach a replica at different times.
+void RegionsRun::disturb_replica(NodeIndex primary, NodeIndex replica) {
+  const auto kind = rng_.below(3);
+  if (kind == 0)
+    return cluster_.network().delay_replication(primary, replica, cluster_.now() + replication_delay());
+  if (kind == 1) return cluster_.network().set_extra_loss(primary, replica, 1'000'000);
+  // Only the responses to its requests for the primary's position arrive.
+  cluster_.network().set_tap([address = cluster_.node(replica).config().bus](const Parcel& parcel) {
+    return parcel.to != address || parcel.bytes.find("vc1 position") != std::string::npos;
+  });
+}
+
+void RegionsRun::move_slot_unseen(NodeIndex /*primary*/) {
+  for (NodeIndex primary = 0; primary < cluster_.size(); ++primary) {
+    if (!cluster_.serves(primary)) continue;
+    for (const auto replica : members(cluster_.shard_of(primary), 1 - region_of(primary)))
+      disturb_replica(primary, replica);
+  }
+  move_slot();
+  cluster_.run_for(replication_delay() + seconds(1));
+  if (settle("a slot migration")) ledger_.expect_writes(began_, cluster_.now(), "a slot migration");
+}
+
+void RegionsRun::switch_over(NodeIndex primary) {
+  const Region to = 1 - region_of(primary);
+  const ShardId shard = cluster_.shard_of(primary);
+  const auto full_syncs = cluster_.oracle().coverage.full_syncs;
+  if (rng_.below(3) == 0) move_slot();
+  const auto reply = cluster_.call(any_of(sides_[to]), {"REGION", "SWITCHOVER"}).value_or("no reply");
+  if (reply.find("The switchover is complete") == std::string::npos) return violate("liveness", reply);
+  if (rng_.below(2) == 0) {  // One shard goes back, so that both regions are homes.
+    cluster_.run_for(seconds(1));
+    cluster_.call(any_of(members(shard, 1 - to)), {"FAILOVER"});
+    cluster_.run_for(seconds(1));
+  }
+  if (!settle("a switchover")) return;
+  ledger_.expect_writes(began_, cluster_.now(), "a switchover");
+  if (cluster_.oracle().coverage.full_syncs != full_syncs)
+    violate("I37", "a switchover has needed a full sync");
+}
+
+void RegionsRun::interrupt_switchover(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  const NodeIndex successor = any_of(members(shard, 1 - region_of(primary)));
+  if (rng_.below(2) == 0) {  // The other replicas in the new home fall behind.
+    for (const auto replica : members(shard, region_of(successor))) {
+      if (replica == successor) continue;
+      for (const auto source : {primary, successor})
+        cluster_.network().delay_replication(source, replica, cluster_.now() + seconds(4));
+    }
+  }
+  cluster_.run_for(milliseconds(500));
+  const WorldTime confirmed = cluster_.now();
+  cluster_.run_for(milliseconds(100));
+  cluster_.call(successor, {"FAILOVER"});
+  cluster_.run_for(up_to(seconds(1)));
+  cluster_.crash(successor);
+  cluster_.run_for(seconds(8));
+  if (!cluster_.primary_of(shard))
+    violate("liveness", "the loss of the successor in a switchover stops its shard");
+  if (settle("an interrupted switchover") && world_.confirms)
+    ledger_.expect_writes(began_, confirmed, "an interrupted switchover");
+}
+
+// The new home crashes during a switchover. It either restarts with older files, or stays down.
+void RegionsRun::lose_new_home(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  const Region to = 1 - region_of(primary);
+  const auto new_home = members(shard, to);
+  const WorldTime asked = cluster_.now();
+  const bool restarts = rng_.below(2) == 0;
+  const auto is_served = [&] {
+    return served_slots(sides_[0]) + served_slots(sides_[1]) == core::slot_count;
+  };
+  ledger_.checks_reads = restarts;
+  cluster_.call(any_of(new_home), {"FAILOVER"});
+  cluster_.run_for(up_to(milliseconds(1'500)));
+  for (const auto node : restarts ? new_home : sides_[to]) cluster_.crash(node);
+  if (restarts) {
+    for (const auto node : new_home) cluster_.restart(node, {.exact_data = false, .loading = {}});
+  }
+  cluster_.run_for(seconds(15));
+  if (!is_served() && restarts) cluster_.call(primary, {"FAILOVER", "FORCE"});
+  if (!is_served() && !restarts) cluster_.call(primary, {"REGION", "PROMOTE", "FROM", region_names[to]});
+  if (!cluster_.wait_until(is_served, seconds(8)))
+    violate("liveness", "the former home cannot take over again");
+  if (settle("the loss of a new home")) ledger_.expect_writes(began_, asked, "the loss of a new home");
+  ledger_.checks_reads = true;
+}
+
+// If the shard waits, its operator chooses the remote copy.
+void RegionsRun::recover_home(const ShardId& shard, Region home) {
+  if (cluster_.wait_until([&] { return cluster_.primary_of(shard).has_value(); }, seconds(8))) {
+    if (region_of(*cluster_.primary_of(shard)) != home) violate("I36", "a failover has left the home region");
+    return;
+  }
+  if (has_double_faults()) {
+    cluster_.split(sides_[0], sides_[1]);
+    cluster_.run_for(up_to(seconds(15)));
+    cluster_.heal();
+    cluster_.run_for(seconds(5));
+  }
+  cluster_.call(any_of(members(shard, 1 - home)), {"FAILOVER", "FORCE"});
+}
+
+// The primary fails after only its remote replicas have received its writes for a while.
+void RegionsRun::outdate_home(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  for (const auto replica : members(shard, region_of(primary)))
+    cluster_.network().delay_replication(primary, replica, cluster_.now() + seconds(12));
+  cluster_.run_for(seconds(7));
+  const WorldTime replicated = cluster_.now();
+  cluster_.run_for(seconds(1));
+  cluster_.crash(primary);
+  if (rng_.below(2) == 0) cluster_.restart(primary, {.with_data = false, .exact_data = false, .loading = {}});
+  recover_home(shard, region_of(primary));
+  cluster_.run_for(seconds(2));
+  if (settle("an outdated home")) ledger_.expect_writes(began_, replicated, "an outdated home");
+}
+
+// The servers of a shard's home come back with older files.
+void RegionsRun::restart_home(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  const auto home = members(shard, region_of(primary));
+  const WorldTime crashed = cluster_.now();
+  for (const auto node : home) cluster_.crash(node);
+  cluster_.run_for(milliseconds(100) + up_to(seconds(2)));
+  StartOptions older;
+  older.exact_data = false;
+  for (const auto node : home) cluster_.restart(node, older);
+  recover_home(shard, region_of(primary));
+  if (settle("a restart of the home")) ledger_.expect_writes(began_, crashed, "a restart of the home");
+}
+
+}  // namespace vswim::sim

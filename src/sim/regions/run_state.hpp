@@ -1,0 +1,84 @@
+// The state of one seed with two regions. It is shared by the files of this folder, which hold the events that a seed draws from.
+#pragma once
+
+#include <array>
+
+#include "sim/nemesis.hpp"
+#include "sim/regions/ledger.hpp"
+#include "sim/regions/regions_run.hpp"
+
+namespace vswim::sim {
+
+class RegionsRun {
+ public:
+  RegionsRun(const RunSettings& settings, Cluster::Tracer tracer)
+      : settings_(settings),
+        rng_(settings.seed),
+        world_(draw_world()),
+        cluster_(world_, std::move(tracer)),
+        ledger_(cluster_, Rng(rng_.next())) {}
+
+  RunResult go();
+
+ private:
+  using Region = std::size_t;
+  static constexpr std::array region_names{"east", "west"};
+  static Region region_of(NodeIndex node) { return node % 2; }
+
+  bool is_chaotic() const { return settings_.seed % 4 == 0; }
+  // An import gives up waiting for a replica after 10 s. These seeds have a delay and a bound beyond that.
+  bool has_long_delays() const { return settings_.seed % 8 == 5; }
+  bool has_double_faults() const { return settings_.seed % 8 == 6; }
+  bool has_hurried_operator() const { return settings_.seed % 8 == 3; }
+  bool loses_both_regions() const { return settings_.seed % 16 == 7; }
+  Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
+
+  // regions_run.cpp: the course of a run, and the state at rest
+  ClusterSettings draw_world();
+  void assign_regions(Duration max_age);
+  void run_general_faults();
+  void run_single_events();
+  bool settle(const std::string& event);
+  bool is_whole();
+  bool is_at_home();
+  std::ptrdiff_t served_slots(const std::vector<NodeIndex>& nodes);
+  std::vector<NodeIndex> members(const ShardId& shard, Region region);
+
+  // home_events.cpp
+  void lose_primary(NodeIndex primary);
+  void cut_link(NodeIndex primary);
+  void move_slot();
+  void disturb_replica(NodeIndex primary, NodeIndex replica);
+  void move_slot_unseen(NodeIndex primary);
+  void switch_over(NodeIndex primary);
+  void interrupt_switchover(NodeIndex primary);
+  void lose_new_home(NodeIndex primary);
+  void recover_home(const ShardId& shard, Region home);
+  void outdate_home(NodeIndex primary);
+  void restart_home(NodeIndex primary);
+
+  // promotions.cpp
+  void repeat_while_news_is_late(const std::vector<std::string>& command, Region to);
+  void promote(NodeIndex primary);
+  void repeat_promotion(NodeIndex primary);
+  void lose_promoted_region(NodeIndex primary);
+
+  NodeIndex any_of(const std::vector<NodeIndex>& nodes) { return nodes[rng_.below(nodes.size())]; }
+  Duration up_to(Duration longest) {
+    return {static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(longest.ns)))};
+  }
+  void violate(const char* invariant, const std::string& text) {
+    cluster_.oracle().violations.add(invariant, "all", cluster_.now(), text);
+  }
+
+  RunSettings settings_;
+  Rng rng_;
+  ClusterSettings world_;
+  Cluster cluster_;
+  Ledger ledger_;
+  Formed formed_;
+  std::array<std::vector<NodeIndex>, 2> sides_;
+  WorldTime began_;  // shortly before the present event
+};
+
+}  // namespace vswim::sim
