@@ -189,6 +189,7 @@ struct Reset {  // every revision of the namespace handed out before is stale
   std::uint64_t namespace_number = 0;
   NodeId self;
   ShardId own_shard;
+  bool is_forgotten = false;  // The cluster has forgotten this node, which is alone from now on.
 };
 struct Heartbeat {  // this node is OK until then
   Instant deadline;

@@ -16,6 +16,7 @@ void Turns::step(bool is_in_transaction) {
   node.view.set_own_primary(node.log.primaryship() ? std::optional(node.log.primaryship()->node)
                                                    : std::nullopt);
   changes.founder.join_winner();
+  changes.forgotten.step();
   changes.restart.step();
   parts.role.update_rights();
   parts.shared.step();
@@ -56,7 +57,7 @@ void Turns::tick() {
   parts.slot_jobs.drop_lost_keys();
   tick_all(parts.role, parts.replica_migration, parts.draining, parts.emptied_shard);
   if (parts.changes.may_move()) parts.relocation.return_home();
-  tick_all(parts.witness_advice, parts.policy, parts.formation, parts.shared);
+  tick_all(parts.changes.forgotten, parts.witness_advice, parts.policy, parts.formation, parts.shared);
 }
 
 void Turns::on(const contract::Completed& done) {
@@ -123,6 +124,7 @@ void Turns::reset_shard(const contract::Reset& reset) {
 
 void Turns::on(const contract::Reset& reset) {
   const bool is_shard = reset.which == contract::Namespace::shard;
+  const bool had_slots = node.log.slots().owns_any() || node.slots_of(node.shard()).any();
   if (is_shard) reset_shard(reset);
   node.view.reset(reset.which);
   node.view.set_identity(reset.self, reset.own_shard);
@@ -131,6 +133,7 @@ void Turns::on(const contract::Reset& reset) {
   node.lineage = {};
   parts.gossip.reset();
   parts.policy.keep_enabled(false);
+  if (reset.is_forgotten && had_slots) parts.changes.forgotten.on_forgotten();
   parts.changes.substitution.on_new_cluster();
   parts.disputes.on_joined();
   parts.shared.reconciler.catch_up();

@@ -274,7 +274,9 @@ void Provider::State::replace_cluster(Instant now, const std::vector<swim::Membe
   for (const auto& address : reachable) swim->announce_to(now, address);
   global->clear(now);
   global->take_output();
-  emit(contract::Reset{contract::Namespace::global, namespace_number, record.node, record.membership.shard});
+  const bool is_forgotten = members.empty();  // A cluster that this node joins has members.
+  emit(contract::Reset{contract::Namespace::global, namespace_number, record.node, record.membership.shard,
+                       is_forgotten});
   global->apply_snapshot(now, snapshot);
   members_dirty = gossip_dirty = view_dirty = true;
 }

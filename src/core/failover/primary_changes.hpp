@@ -3,6 +3,7 @@
 
 #include "core/failover/election.hpp"
 #include "core/failover/failover_record.hpp"
+#include "core/failover/forgotten_node.hpp"
 #include "core/failover/hand_over.hpp"
 #include "core/failover/missed_writes.hpp"
 #include "core/failover/responder.hpp"
@@ -33,6 +34,7 @@ struct PrimaryChanges {
   HandOver hand_over{services, proposer, initiator};
   Kinship kinship{services};
   Founder founder{services, {rights, relocation, policy, discarded, proposer, restart, kinship}};
+  ForgottenNode forgotten{services, rights};
   SwitchoverList switchover_list{services};
   ManualFailover manual{services, {proposer, eligibility, restart, kinship, founder, switchover_list}};
   Substitution substitution{services, {offsets, policy, eligibility, kinship, founder, manual}};

@@ -240,6 +240,13 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   return start_again(primary->address) + ", which has the newest data, and then the others" + last_resort;
 }
 
+std::string remedy_of_forgotten(const Cluster& cluster) {
+  return "the cluster has forgotten this server, so use the remaining servers; to reuse it without its data, "
+         "start it with an empty "
+         "folder; only if no other server has taken its place: " +
+         at(contact(cluster), cluster_command(cluster, "MEET <host> <port>"));
+}
+
 constexpr const char* vote_moves =
     "another server gets that vote within seconds: look again, or start the one that is down";
 
@@ -467,6 +474,7 @@ std::string what(const Cluster& cluster, const Finding& finding) {
 }
 
 std::string remedy(const Cluster& cluster, const Finding& finding) {
+  if (cluster.is_forgotten) return remedy_of_forgotten(cluster);
   if (auto advice = region_advice(cluster, finding)) return std::move(advice->remedy);
   if (finding.cause == Cause::unowned) return remedy_of_unowned(cluster);
   if (finding.cause == Cause::following)

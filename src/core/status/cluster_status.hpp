@@ -52,6 +52,7 @@ struct Cluster {
   bool clear_bus = false;      // what nodes tell each other can be read, although tls-cluster is set
   bool asked = true;           // false: the client could not wait for the others' answers
   bool learning = false;       // servers have just met: who has which slots is still on its way
+  bool is_forgotten = false;   // The cluster has forgotten the server that was asked.
   std::size_t forms_with = 0;  // servers that have to meet before a cluster forms itself; 0: it does not
   DataPolicy policy = cluster_policy;
   std::string set_waits;  // what a set waits for before it forms

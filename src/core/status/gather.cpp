@@ -275,6 +275,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   cluster.full_coverage = c.local.settings.require_full_coverage;
   cluster.clear_bus = c.local.settings.clear_bus;
   cluster.asked = asked;
+  cluster.is_forgotten = c.changes.forgotten.is_barred();
   cluster.policy = c.local.table.policy;
   const bool has_slots = c.local.cluster_has_slots();
   if (!has_slots) cluster.set_waits = c.policy.formation_obstacle();
