@@ -656,6 +656,71 @@ def test_forgotten_servers_do_not_form_their_shard_again():
         wait_until(lambda: "was forgotten" in str(ask_patiently(primary, "CLUSTER", "MEET", *replica.address)), "a refusal")
 
 
+@pytest.mark.parametrize("is_set", [False, True], ids=["cluster", "set"])
+def test_a_forgotten_server_that_was_promoted_alone_does_not_serve(is_set):
+    with TwoRegions(2, 1) as cluster:
+        cluster.form_set() if is_set else cluster.assemble()
+        cluster.wait_homes(cluster.east)
+        home, promoted, command = cluster.east.primary(), cluster.west[0], "SWIM.CLUSTER" if is_set else "CLUSTER"
+        node = promoted.call(command, "MYID")
+        for server in cluster.east:
+            server.lose()
+        move(promoted, *PROMOTE)
+        wait_until(lambda: promoted.call("SET", "key", "west"), "a write in west", LIMIT_S)
+        promoted.lose()
+        cluster.east.start()
+        wait_until(lambda: home.call(command, "FORGET", node), "the promoted server is forgotten", LIMIT_S)
+        promoted.start()
+        wait_for_status(promoted, "DOWN", "the cluster has forgotten this server")
+        check_error(promoted.ask("SET", "key", "west"), ("CLUSTERDOWN", "MASTERDOWN", "READONLY"), "a write in west")
+        wait_until(lambda: cluster.east.primary().call("SET", "key", "east"), "a write in east", LIMIT_S)
+
+
+def test_a_copy_from_before_a_promotion_does_not_replace_a_newer_one():
+    with TwoRegions(1, 2).assemble() as cluster:
+        (home,), west = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        cluster.cut()
+        wait_until(lambda: home.call("SET", "key", "east" * 1000), "a write that raises the offset in east")
+        move(west[0], *PROMOTE)
+        primary, replica = west.primary(), west.replica()
+        wait_until(lambda: primary.call("SET", "key", "west"), "a write in west", LIMIT_S)
+        wait_until(lambda: replica.call("DBSIZE") == 1, "the write is replicated", LIMIT_S)
+        primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 1000)
+        cluster.restore()
+        wait_until(lambda: home.call("CLUSTER", "MYSHARDID") == primary.call("CLUSTER", "MYSHARDID"), "east joins", LIMIT_S)
+        replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        wait_until(lambda: "nofailover" in home.call("CLUSTER", "NODES"), "the setting is known")
+        primary.lose()
+        check_refusal(home, ["PROMOTE", "FROM", "west"], f"has a newer copy on {address_text(replica)}")
+        wait_for_status(home, "DOWN", f"{replica.port} CLUSTER FAILOVER")
+
+
+def test_status_names_returned_servers_whose_successor_no_longer_exists():
+    with TwoRegions(1, 2) as cluster:
+        lost, copy, other = cluster
+        cluster.assemble([lost, copy], [other]).wait_homes(cluster.east, cluster.west)
+        lost.lose()
+        move(copy, *PROMOTE)
+        wait_until(lambda: copy.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, SLOTS // 2 - 1, "NODE", other.id()), "a move", LIMIT_S)
+        wait_until(lambda: copy.call("CLUSTER", "REPLICATE", other.id()), "the emptied shard is dissolved", LIMIT_S)
+        lost.start()
+        wait_for_status(other, f"the data on {address_text(lost)} is from before a takeover")
+
+
+def test_a_replica_that_has_restarted_with_an_empty_file_is_promoted_only_by_force():
+    with TwoRegions(1, 1, {"save": '""'}).assemble() as cluster:
+        (home,), (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        cluster.cut()
+        remote.lose()
+        remote.start()
+        check_refusal(remote, PROMOTE, "has only an empty copy of unknown age in west")
+        check("that has 0 keys" in move(remote, *PROMOTE, "FORCE"), "the reply does not say that the copy is empty")
+
+
 def test_a_home_that_has_resumed_empty_stops_when_it_finds_a_remote_copy():
     with TwoRegions(1, 1, {"save": '""'}).assemble() as cluster:
         (home,), (remote,) = cluster.east, cluster.west

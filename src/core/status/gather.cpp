@@ -4,6 +4,7 @@
 #include "core/failover/rival_takeovers.hpp"
 #include "core/formation/places.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/status/lost_successor.hpp"
 #include "core/status/module_warnings.hpp"
 #include "core/status/region_advice.hpp"
 #include "core/status/shared_warnings.hpp"
@@ -328,6 +329,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : shared_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
+  for (auto& warning : lost_successor_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : region_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   if (c.policy.rebalances() && has_lost_servers_of_a_shard(cluster, c.local.settings.replicas))
     cluster.warnings.emplace_back(

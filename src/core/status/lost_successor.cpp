@@ -1,6 +1,7 @@
 #include "core/status/lost_successor.hpp"
 
 #include "core/status/advice.hpp"
+#include "core/status/module_warnings.hpp"
 #include "core/status/waiting.hpp"
 
 namespace vswim::core::status {
@@ -28,6 +29,21 @@ std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, cons
                                : start_again(successor->nodes.front().address) +
                                      "; only if it and its replicas are lost for good, ") +
          "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
+}
+
+std::vector<std::string> lost_successor_warnings(const Cluster& cluster) {
+  std::vector<std::string> waiting;
+  for (const auto& shard : cluster.shards) {
+    if (!shard.successor || shard.is_replaced || cluster.find(*shard.successor) != nullptr) continue;
+    for (const auto& node : shard.nodes) {
+      if (node.facts) waiting.push_back(node.address);
+    }
+  }
+  if (waiting.empty() || cluster.unowned().any()) return {};
+  return {"the data on " + some_of(waiting) +
+          " is from before a takeover, and the shard that took over no longer exists; to reuse such a server "
+          "without its data, "
+          "start it with an empty folder"};
 }
 
 }  // namespace vswim::core::status

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <tuple>
 
 #include "base/joined.hpp"
 #include "core/registers/metadata.hpp"
@@ -22,12 +21,7 @@ bool answers_from(const Cluster& cluster, const std::string& region) {
 }
 
 const Node* best_remote_copy(const Shard& shard) {
-  const Node* best = nullptr;
-  for (const auto& node : shard.nodes) {
-    if (!node.is_remote || &node != best_copy(shard, node.region)) continue;
-    if (best == nullptr || supersedes(node.facts->version, best->facts->version)) best = &node;
-  }
-  return best;
+  return newest_copy(shard, [](const Node& node) { return node.is_remote && node.facts->has_copy; });
 }
 
 std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& shard) {
@@ -103,16 +97,7 @@ std::set<std::string> data_regions(const Cluster& cluster) {
 }
 
 const Node* best_copy(const Shard& shard, const std::string& region) {
-  const auto rank = [](const Node& node) {
-    return std::tuple(node.facts->offset, !node.no_failover, node.facts->age_ms != 0);
-  };
-  const Node* best = nullptr;
-  for (const auto& node : shard.nodes) {
-    if (node.region != region || !node.facts || !node.facts->has_copy) continue;
-    const Age age = best == nullptr ? Age::newer : compare(node.facts->version, best->facts->version);
-    if (age == Age::newer || (age != Age::older && rank(node) > rank(*best))) best = &node;
-  }
-  return best;
+  return newest_copy(shard, [&](const Node& node) { return node.region == region && node.facts->has_copy; });
 }
 
 bool is_serving(const Shard& shard) {

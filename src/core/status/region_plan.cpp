@@ -101,20 +101,41 @@ bool is_to_move(const Cluster& cluster, const Shard& shard, const RegionMove& mo
 }
 
 // The copies in several regions are rarely equal, so a lead of less than a second does not count.
-std::string newer_copy(const Shard& shard, const Node& successor) {
+bool is_much_newer(const Facts& other, const Facts& chosen) {
   constexpr std::uint64_t tolerance_ms = 1'000;
-  const Facts& chosen = *successor.facts;
-  const auto found = std::ranges::find_if(shard.nodes, [&](const Node& node) {
-    if (!node.facts || !node.facts->has_copy || !supersedes(node.facts->version, chosen.version))
-      return false;
-    return chosen.age_ms == 0 || node.facts->age_ms + tolerance_ms < chosen.age_ms;
-  });
-  if (found != shard.nodes.end()) return "has a newer copy on " + found->address + " in " + found->region;
-  const auto loading =
-      std::ranges::find_if(shard.nodes, [](const Node& node) { return node.facts && node.facts->loading; });
-  return loading == shard.nodes.end()
-             ? ""
-             : "may have a newer copy that " + loading->address + " is still loading";
+  if (!other.has_copy) return false;
+  // A copy from before a takeover has no version in this shard.
+  if (!chosen.version.known()) return other.version.known() && other.keys > 0;
+  return supersedes(other.version, chosen.version) &&
+         (chosen.age_ms == 0 || other.age_ms + tolerance_ms < chosen.age_ms);
+}
+
+std::string newer_copy(const Shard& shard, const Node& successor, const RegionMove& move) {
+  for (const auto& node : shard.nodes) {
+    if (node.facts && is_much_newer(*node.facts, *successor.facts))
+      return "has a newer copy on " + node.address + " in " + node.region;
+    if (node.facts && node.facts->loading)
+      return "may have a newer copy that " + node.address + " is still loading";
+    // A server that loads slowly does not answer, although its node is alive on the cluster bus.
+    if (!node.facts && node.health == contract::Health::ok && node.region != move.from && !node.arbiter)
+      return "may have a newer copy on " + node.address + " (it is not answering, and may be loading)";
+  }
+  return "";
+}
+
+// Returns what a promotion of `successor` would lose, unless that is only the last moments.
+std::string avoidable_loss(const Shard& shard, const Node& successor, const RegionMove& move) {
+  if (const auto newer = newer_copy(shard, successor, move); !newer.empty())
+    return newer + ", which FORCE would discard";
+  // A replica that restarts loads the file of its last full sync, even if it is set not to save.
+  if (successor.facts->age_ms != 0 || successor.facts->keys > 0) return "";
+  return "has only an empty copy of unknown age in " + successor.region + ", with which FORCE would continue";
+}
+
+std::string describe_copy(const Facts& facts) {
+  if (facts.age_ms != 0) return "with a copy that is at most " + std::to_string(facts.age_ms) + " ms old";
+  return "with a copy of unknown age that has " + std::to_string(facts.keys) +
+         (facts.keys == 1 ? " key" : " keys");
 }
 
 // Its servers do not accept another promotion until the successor's have been declared failed.
@@ -181,9 +202,9 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
       plan.obstacles.push_back(name + " " + why_no_move(shard, move));
       continue;
     }
-    if (const auto newer = takes_over && !move.is_forced ? newer_copy(shard, *successor) : "";
-        !newer.empty()) {
-      plan.obstacles.push_back(joined(std::array{name, newer}, " ") + ", which FORCE would discard");
+    if (const auto loss = takes_over && !move.is_forced ? avoidable_loss(shard, *successor, move) : "";
+        !loss.empty()) {
+      plan.obstacles.push_back(joined(std::array{name, loss}, " "));
       continue;
     }
     const bool lacks_replicas = would_refuse_writes(shard, *successor);
@@ -194,10 +215,7 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
       continue;
     }
     const auto age_ms = successor->facts->age_ms;
-    const std::string how = !takes_over ? "without loss"
-                            : age_ms == 0
-                                ? "with a copy of unknown age"
-                                : "with a copy that is at most " + std::to_string(age_ms) + " ms old";
+    const std::string how = takes_over ? describe_copy(*successor->facts) : "without loss";
     plan.changes.push_back(
         {shard.id, successor->id, {}, joined(std::array{name, "moves to " + successor->address, how}, " ")});
     if (lacks_replicas)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/mutation.hpp"
+
 namespace vswim::core::status {
 
 namespace {
@@ -22,10 +24,10 @@ Awaited last_seen(const Shard& shard, const Node& node) {
   return awaited;
 }
 
-// A server that has loaded an append-only file may have keys and no offset.
+// A server that has loaded an append-only file may have keys and no offset. Without a version, the offset may be another shard's.
 bool can_compare(const Waiting& waiting, const Awaited& awaited) {
   const auto& facts = *waiting.survivor->facts;
-  return awaited.offset && (facts.offset > 0 || facts.keys == 0);
+  return awaited.offset && ((facts.offset > 0 && facts.version.known()) || facts.keys == 0);
 }
 
 std::uint64_t lead_of(const Waiting& waiting, const Awaited& awaited) {
@@ -34,17 +36,26 @@ std::uint64_t lead_of(const Waiting& waiting, const Awaited& awaited) {
 
 }  // namespace
 
-const Node* best_survivor(const Shard& shard, bool primary_too) {
+const Node* newest_copy(const Shard& shard, const std::function<bool(const Node&)>& is_candidate) {
+  // A copy from before a takeover has no version in this shard, and its offset belongs to another history.
   const auto rank = [&](const Node& node) {
-    return std::tuple(node.facts->keys > 0, &node == shard.primary(), node.facts->offset);
+    const Facts& facts = *node.facts;
+    return std::tuple(facts.keys > 0 || facts.age_ms != 0, &node == shard.primary(),
+                      facts.version.known() && VSWIM_RULE(region_older_copy), facts.offset, !node.no_failover,
+                      facts.age_ms != 0);
   };
   const Node* best = nullptr;
   for (const auto& node : shard.nodes) {
-    if (!node.facts || node.arbiter || (!primary_too && &node == shard.primary())) continue;
+    if (!node.facts || !is_candidate(node)) continue;
     const Age age = best == nullptr ? Age::newer : compare(node.facts->version, best->facts->version);
     if (age == Age::newer || (age != Age::older && rank(node) > rank(*best))) best = &node;
   }
   return best;
+}
+
+const Node* best_survivor(const Shard& shard, bool primary_too) {
+  return newest_copy(
+      shard, [&](const Node& node) { return !node.arbiter && (primary_too || &node != shard.primary()); });
 }
 
 std::vector<const Node*> missing_voters(const Cluster& cluster, const Shard& shard) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -26,7 +27,8 @@ struct Waiting {  // points into the Cluster that it is about
   std::optional<std::uint64_t> lost_bytes;
 };
 
-// The server with the newest copy. If versions do not decide, it is the primary unless that is empty, or else the highest offset.
+// If versions do not decide, this is the primary unless that is empty, then a copy with a version, and then the highest offset.
+const Node* newest_copy(const Shard& shard, const std::function<bool(const Node&)>& is_candidate);
 const Node* best_survivor(const Shard& shard, bool primary_too);
 std::vector<const Node*> missing_voters(const Cluster& cluster, const Shard& shard);
 // Absent: the finding is about something else, or nobody of the shard is left to go on.

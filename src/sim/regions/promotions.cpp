@@ -108,18 +108,19 @@ void RegionsRun::repeat_promotion(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
+bool RegionsRun::promote_until_served(Region to) {
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    cluster_.call(any_of(sides_[to]), {"REGION", "PROMOTE", "FROM", region_names[1 - to]});
+    if (cluster_.wait_until([&] { return served_slots(sides_[to]) == core::slot_count; }, seconds(10)))
+      return true;
+  }
+  violate("liveness", "slots stay down: " + cluster_.call(sides_[to].front(), {"STATUS"}).value_or(""));
+  return false;
+}
+
 // The lost region returns, and the promoted one is lost while the returning servers are joining it.
 void RegionsRun::lose_promoted_region(NodeIndex primary) {
   const Region first = region_of(primary), second = 1 - first;
-  const auto promote_until_served = [&](Region to) {
-    for (int attempt = 0; attempt < 2; ++attempt) {
-      cluster_.call(any_of(sides_[to]), {"REGION", "PROMOTE", "FROM", region_names[1 - to]});
-      if (cluster_.wait_until([&] { return served_slots(sides_[to]) == core::slot_count; }, seconds(10)))
-        return true;
-    }
-    violate("liveness", "slots stay down: " + cluster_.call(sides_[to].front(), {"STATUS"}).value_or(""));
-    return false;
-  };
   ledger_.checks_reads = false;
   for (const auto node : sides_[first]) cluster_.crash(node);
   if (!promote_until_served(second)) return;
@@ -138,6 +139,28 @@ void RegionsRun::lose_promoted_region(NodeIndex primary) {
   if (!settle("the loss of a promoted region")) return;
   ledger_.expect_writes(began_, began_ + milliseconds(500), "the loss of a promoted region");
   ledger_.expect_writes(promoted, returned, "the loss of a promoted region");
+  ledger_.checks_reads = true;
+}
+
+// The promoted region is lost while the former primary still waits for its sync. That one has the highest offset, but not the
+// newest data.
+void RegionsRun::lose_promoted_region_during_sync(NodeIndex primary) {
+  const Region first = region_of(primary), second = 1 - first;
+  ledger_.checks_reads = false;
+  cluster_.split(sides_[0], sides_[1]);
+  cluster_.run_for(seconds(30));
+  for (const auto node : sides_[first]) cluster_.crash(node);
+  if (!promote_until_served(second)) return;
+  const WorldTime promoted = cluster_.now();
+  cluster_.heal();
+  for (const auto node : sides_[second])
+    cluster_.network().delay_replication(node, primary, promoted + seconds(20));
+  for (const auto node : sides_[first]) cluster_.restart(node);
+  cluster_.run_for(seconds(12));
+  const WorldTime lost = cluster_.now();
+  for (const auto node : sides_[second]) cluster_.crash(node);
+  if (!promote_until_served(first) || !settle("a promotion during a sync")) return;
+  ledger_.expect_writes(promoted, lost - seconds(1), "a promotion during a sync");
   ledger_.checks_reads = true;
 }
 

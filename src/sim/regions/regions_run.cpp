@@ -83,7 +83,10 @@ void RegionsRun::run_single_events() {
     events.insert(events.end(),
                   {&RegionsRun::outdate_home, &RegionsRun::repeat_promotion, &RegionsRun::outdate_home,
                    &RegionsRun::repeat_promotion, &RegionsRun::lose_new_home, &RegionsRun::lose_new_home});
-  if (loses_both_regions()) events.insert(events.end(), 4, &RegionsRun::lose_promoted_region);
+  if (loses_both_regions()) {
+    events.insert(events.end(), 4, &RegionsRun::lose_promoted_region);
+    events.insert(events.end(), 4, &RegionsRun::lose_promoted_region_during_sync);
+  }
   for (const auto end = cluster_.now() + settings_.safety;
        cluster_.now() < end && cluster_.oracle().violations.empty();) {
     began_ = cluster_.now();

@@ -61,7 +61,9 @@ class RegionsRun {
   void repeat_while_news_is_late(const std::vector<std::string>& command, Region to);
   void promote(NodeIndex primary);
   void repeat_promotion(NodeIndex primary);
+  bool promote_until_served(Region to);
   void lose_promoted_region(NodeIndex primary);
+  void lose_promoted_region_during_sync(NodeIndex primary);
 
   NodeIndex any_of(const std::vector<NodeIndex>& nodes) { return nodes[rng_.below(nodes.size())]; }
   Duration up_to(Duration longest) {

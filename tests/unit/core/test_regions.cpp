@@ -5,6 +5,7 @@
 #include "core/placement/replica_places.hpp"
 #include "core/status/region_plan.hpp"
 #include "core/status/region_report.hpp"
+#include "core/status/waiting.hpp"
 
 namespace vswim::core::status {
 namespace {
@@ -24,6 +25,7 @@ struct LostEast {
       Facts& facts = replica.facts.emplace();
       facts.has_copy = true;
       facts.age_ms = 100;
+      facts.keys = 5;
       facts.complete_slots = shard.slots;
     }
   }
@@ -138,6 +140,49 @@ TEST_CASE("a promotion discards a newer copy in a third region only by force") {
   lost.copy(0).age_ms = 5'000;
   CHECK(lost.plan().obstacles.size() == 1);
   CHECK(plan_move(lost.status, {"east", "west", {}, true, true}).obstacles.empty());
+}
+
+TEST_CASE("a copy from before a takeover loses against any copy of the shard, whatever its offset") {
+  LostEast lost;
+  Shard& shard = lost.status.shards[0];
+  Node current = shard.nodes[0];
+  current.id = Rng(2).id<NodeId>();
+  current.facts->version = {"history", 1, 10};
+  lost.copy(0).age_ms = 0;
+  lost.copy(0).offset = 1'000;
+  SECTION("in the promoted region") {
+    shard.nodes.push_back(current);
+    CHECK(lost.plan().changes.front().successor == current.id);
+  }
+  SECTION("in another region") {
+    current.region = "east";
+    shard.nodes.push_back(current);
+    CHECK(lost.plan().obstacles.size() == 1);
+    CHECK(best_survivor(shard, true)->id == current.id);
+  }
+}
+
+TEST_CASE(
+    "a promotion waits for a server that is alive but does not answer, unless it is in the lost region") {
+  LostEast lost;
+  Node& silent = lost.status.shards[0].nodes.emplace_back();
+  silent.region = "east";
+  CHECK(lost.plan().obstacles.empty());
+  silent.region = "west";
+  CHECK(lost.plan().obstacles.size() == 1);
+  silent.health = contract::Health::pfail;
+  CHECK(lost.plan().obstacles.empty());
+}
+
+TEST_CASE("a promotion uses an empty copy of unknown age only by force") {
+  LostEast lost;
+  lost.copy(0).keys = 0;
+  CHECK(lost.plan().obstacles.empty());
+  lost.copy(0).age_ms = 0;
+  CHECK(lost.plan().obstacles.size() == 1);
+  const auto forced = plan_move(lost.status, {"east", "west", {}, true, true});
+  CHECK(forced.obstacles.empty());
+  CHECK(forced.changes.front().description.ends_with("with a copy of unknown age that has 0 keys"));
 }
 
 TEST_CASE("servers of the region that starts first leave room for the other region in every shard") {

@@ -358,6 +358,7 @@ TEST_CASE("a shard without a majority says for whom it waits, and what going on 
   fail(cluster, 1, 1);
   auto& facts = *cluster.shards[0].nodes[1].facts;
   facts.offset = 700;
+  facts.version = {"history", 1, 700};
   facts.keys = 5;
   facts.seen = {{cluster.shards[0].nodes[0].id, 12'000, 1'000}, {cluster.shards[1].nodes[1].id, {}, {}}};
   const auto text = status_text(cluster);
@@ -369,7 +370,8 @@ TEST_CASE("a shard without a majority says for whom it waits, and what going on 
         "10.0.0.12:6379, not seen since the others started: it only votes"})
     CHECK(text.find(part) != std::string::npos);
   CHECK(status_json(cluster).find("\"lost_bytes\":300") != std::string::npos);
-  facts.offset = 0;  // as after loading an append-only file
+  SECTION("after loading an append-only file") { facts.offset = 0; }
+  SECTION("with the data of another shard") { facts.version = {}; }
   CHECK(status_json(cluster).find("\"lost_bytes\":null") != std::string::npos);
 }
 
