@@ -77,6 +77,7 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   std::uint64_t age_ms = 0;            // This replica's copy is less old than this; 0 if that is not known.
   // Only servers with a region send the rest. The age holds for the complete slots, and the others are moving.
   SlotSet complete_slots{}, leaving_slots{}, arriving_slots{};
+  SlotSet occupied_slots{};  // These have keys here, and are not among the complete slots.
   std::string home{};
   bool has_copy = false;  // A takeover could use it.
   friend bool operator==(const Facts&, const Facts&) = default;

@@ -3,6 +3,7 @@
 #include "base/text.hpp"
 #include "core/failover/rival_takeovers.hpp"
 #include "core/formation/places.hpp"
+#include "core/node/slot_batch.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/status/lost_successor.hpp"
 #include "core/status/module_warnings.hpp"
@@ -137,6 +138,7 @@ void add_region_facts(const Components& c, Facts& facts) {
   });
   facts.arriving_slots |= active & ~facts.complete_slots;
   if (const auto* yielded = yielded_founding(c.local)) facts.complete_slots = yielded->slots;
+  if (!c.local.primary_here) facts.occupied_slots = with_keys(c.local, ~facts.complete_slots);
   facts.home = c.local.home_of(c.local.shard());
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }
@@ -311,9 +313,10 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
       const bool is_left_out =
           cluster.policy.has_one_shard && has_slots && shard.slots.none() && !shard.successor;
       if (is_left_out && node.facts && node.facts->keys > 0 && c.local.settings.follow.empty())
-        cluster.warnings.push_back(node.address +
-                                   " serves nothing, because it has keys that are not the set's; it becomes "
-                                   "a replica if you delete them with FLUSHALL");
+        cluster.warnings.push_back(
+            node.address +
+            " serves nothing, because it has keys that are not the set's; it becomes "
+            "a replica if you delete them with FLUSHALL, or if you start it with an empty folder");
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });

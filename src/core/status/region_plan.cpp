@@ -52,10 +52,20 @@ bool has_slots(const Shard& shard) {
          });
 }
 
+using Copies = std::vector<std::pair<const Shard*, const Facts*>>;
+
+SlotSet occupied_once(const Copies& copies) {
+  SlotSet once, twice;
+  for (const auto& [shard, facts] : copies) {
+    twice |= once & facts->occupied_slots;
+    once |= facts->occupied_slots;
+  }
+  return once & ~twice;
+}
+
 // The copies are from different moments, so two of them may have a slot that was moving, or none. Each slot goes to the shard with
 // the best evidence, and among those to the most recent copy. A shard that continues as it is keeps the slots that it has.
-void assign_slots(const Cluster& cluster, std::vector<std::pair<const Shard*, const Facts*>> copies,
-                  RegionPlan& plan) {
+void assign_slots(const Cluster& cluster, Copies copies, RegionPlan& plan) {
   SlotSet left = SlotSet().set(), leaving_others, moving;
   std::size_t shards = 0;
   for (const auto& shard : cluster.shards) {
@@ -76,6 +86,13 @@ void assign_slots(const Cluster& cluster, std::vector<std::pair<const Shard*, co
   for (const auto& [shard, facts] : copies) assign(shard, facts->complete_slots);
   for (const auto& [shard, facts] : copies) moving |= left & (facts->leaving_slots | facts->arriving_slots);
   left &= ~leaving_others;
+  // Replication may have moved the keys of a slot after the shard logs were cut off.
+  const SlotSet unambiguous = occupied_once(copies);
+  for (const auto& [shard, facts] : copies) {
+    const SlotSet only_here = left & unambiguous & facts->occupied_slots;
+    moving |= facts->age_ms != 0 ? only_here : only_here & ~shard->slots;
+    assign(shard, only_here);
+  }
   for (const auto& [shard, facts] : copies) assign(shard, facts->leaving_slots);
   for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots);
   // A replica that has restarted does not see its log, so it is no sign of a move if only gossip knows its slots.
@@ -187,7 +204,7 @@ void replace_lost_successors(Cluster& cluster, const RegionMove& move) {
 RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
   if (move.may_take_over) replace_lost_successors(cluster, move);
   RegionPlan plan;
-  std::vector<std::pair<const Shard*, const Facts*>> copies;
+  Copies copies;
   for (const auto& shard : cluster.shards) {
     if (move.may_take_over && awaits_silent_successor(cluster, shard))
       plan.obstacles.push_back("the server that was promoted in place of " + shard.nodes.front().address +

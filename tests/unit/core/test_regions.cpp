@@ -58,6 +58,15 @@ TEST_CASE("a promotion gives a slot that was moving to exactly one shard") {
     CHECK(lost.owner_of_first_slot() == 0);
     CHECK(lost.plan().moving_slots == SlotSet(1));
   }
+  SECTION("the only copy that has its keys, if the source cannot vouch for it") {
+    lost.copy(0).complete_slots.reset(0);
+    lost.copy(0).arriving_slots.set(0);
+    lost.copy(1).occupied_slots.set(0);
+    CHECK(lost.owner_of_first_slot() == 1);
+    CHECK(lost.plan().moving_slots == SlotSet(1));
+    lost.copy(0).occupied_slots.set(0);
+    CHECK(lost.owner_of_first_slot() == 0);
+  }
   SECTION("its owner by gossip, if neither copy has it") {
     lost.copy(0).complete_slots.reset(0);
     CHECK(lost.owner_of_first_slot() == 0);
