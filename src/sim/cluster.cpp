@@ -133,6 +133,7 @@ NodeIndex Cluster::add_node(std::optional<EngineImage> dump) {
   config.replicas = settings_.replicas;
   config.rebalance = settings_.rebalance;
   config.serve_without_majority = settings_.serve_without_majority;
+  config.region = settings_.region;
   config.confirms = settings_.confirms;
   config.persistence = settings_.persistence;
   config.slots = settings_.slots;

@@ -32,6 +32,7 @@ struct ClusterSettings {
   std::int64_t shards = 0, replicas = 1;      // of a cluster that forms itself, with
   bool rebalance = false;
   bool serve_without_majority = false;
+  std::string region{};        // of every node at its start
   bool confirms = false;       // clients want to know that no failover loses their writes
   bool needs_replica = false;  // and are told so only of what a replica has, too
   Persistence persistence = Persistence::dump;

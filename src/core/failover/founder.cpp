@@ -12,7 +12,8 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
   // If the winner has died before this node could join it, the founding of this node's shard still knows the slots.
   const auto* yielded = by_user ? yielded_founding(local_) : nullptr;
   const ShardId old = yielded != nullptr ? yielded->of : local_.shard();
-  const SlotSet known_slots = yielded != nullptr ? yielded->slots : uses_.policy.slots_to_carry();
+  const SlotSet known_slots =
+      (yielded != nullptr ? yielded->slots : uses_.policy.slots_to_carry()) & ~slots_gone_elsewhere(local_);
   const bool is_enabled = yielded != nullptr ? yielded->is_enabled : uses_.policy.is_enabled_as_cluster();
   uses_.policy.keep_enabled(is_enabled);
   // The saved gossip of a demoted server may be older than its demotion.
@@ -102,8 +103,7 @@ void Founder::name_first_primary() {
     }
     if (founding->by_user && is_outranked(local_, *founding) && VSWIM_RULE(takeover_concurrent))
       return uses_.restart.delay_proposals(Restart::retry_delay);
-    // A repeated takeover also outranks the claims that an earlier founder makes while it is cut off.
-    inherited = claim_batch(local_, founding->slots, founding->attempt);
+    inherited = claim_batch(local_, founding->slots, claim_lead(local_, *founding));
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
     std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
     // After a restart this server may have less than when it was chosen, so it does not count as elected.

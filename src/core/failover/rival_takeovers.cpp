@@ -55,6 +55,13 @@ std::uint32_t next_attempt(const LocalNode& local, const ShardId& old) {
   return attempt;
 }
 
+std::uint32_t claim_lead(const LocalNode& local, const Founding& own) {
+  // A region that is cut off can still move its slots, even to shards that this side has never heard of. Each move raises a claim.
+  constexpr std::uint32_t unseen_moves = 1'000;
+  const bool may_be_promotion = own.by_user && !local.settings.region.empty();
+  return own.attempt + (may_be_promotion && VSWIM_RULE(takeover_claim_lead) ? unseen_moves : 0);
+}
+
 bool is_outranked(const LocalNode& local, const Founding& own) {
   const auto rank = [](const ShardId& shard, const Founding& one) {
     return std::tuple(one.attempt, one.version.term, one.version.offset, shard);
@@ -76,6 +83,18 @@ std::optional<ShardId> repeated_takeover(const LocalNode& local, const Founding&
 const Founding* yielded_founding(const LocalNode& local) {
   const bool has_served = local.log.primaryship() || has_published_primary(local, local.shard());
   return !has_served && successor_of(local, local.shard()) ? local.lineage.founding(local.shard()) : nullptr;
+}
+
+SlotSet slots_gone_elsewhere(const LocalNode& local) {
+  SlotSet gone;
+  const auto successor = successor_of(local, local.shard());
+  if (!successor || !VSWIM_RULE(takeover_spares_other_shards)) return gone;
+  for (const auto& [shard, slots] : local.slots_by_shard()) {
+    if (shard != local.shard() && shard != successor &&
+        local.lineage.parting(local.shard(), shard) == nullptr)
+      gone |= slots;
+  }
+  return gone;
 }
 
 DataVersion version_for_takeover(const LocalNode& local) {

@@ -17,6 +17,8 @@ bool has_published_primary(const LocalNode& local, const ShardId& shard);
 std::set<ShardId> replaced_shards(const LocalNode& local);
 // The number of a new takeover of `old`, which is above that of each earlier one.
 std::uint32_t next_attempt(const LocalNode& local, const ShardId& old);
+// How far the new shard's claims lie above those that this node has seen, so that they also beat those of an earlier founder.
+std::uint32_t claim_lead(const LocalNode& local, const Founding& own);
 
 // Of several takeovers that run at the same time, only the latest attempt with the newest data may serve.
 bool is_outranked(const LocalNode& local, const Founding& own);
@@ -24,6 +26,8 @@ bool is_outranked(const LocalNode& local, const Founding& own);
 std::optional<ShardId> repeated_takeover(const LocalNode& local, const Founding& own);
 // Returns the founding of this node's shard if that has given way to a takeover without ever serving.
 const Founding* yielded_founding(const LocalNode& local);
+// The log of a replaced shard is out of date. It may still list these slots, which belong to unrelated shards now.
+SlotSet slots_gone_elsewhere(const LocalNode& local);
 // The version of this node's data. In a shard that has yielded, the node still has the data of the shard that it came from.
 DataVersion version_for_takeover(const LocalNode& local);
 

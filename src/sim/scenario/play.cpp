@@ -41,6 +41,8 @@ constexpr Term terms[] = {
      [](Setting& setting, const Words&) { setting.world.advises_witnesses = true; }},
     {{"serve without majority", "every node has swim.serve-without-majority"},
      [](Setting& setting, const Words&) { setting.world.serve_without_majority = true; }},
+    {{"one region", "every node has the same swim.region"},
+     [](Setting& setting, const Words&) { setting.world.region = "east"; }},
     {{"append-only files",
       "servers keep these instead of dumps; \"the last save\" is a file that was cut short"},
      [](Setting& setting, const Words&) { setting.world.persistence = Persistence::append_only; }},
