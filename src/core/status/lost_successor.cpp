@@ -35,6 +35,7 @@ std::vector<std::string> lost_successor_warnings(const Cluster& cluster) {
   std::vector<std::string> waiting;
   for (const auto& shard : cluster.shards) {
     if (!shard.successor || shard.is_replaced || cluster.find(*shard.successor) != nullptr) continue;
+    if (shard.slots.any()) return {};  // Its data is still needed.
     for (const auto& node : shard.nodes) {
       if (node.facts) waiting.push_back(node.address);
     }

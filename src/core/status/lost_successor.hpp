@@ -11,7 +11,7 @@ bool awaits_failed(const Shard& shard, const ShardId& successor);
 Shard servers_awaiting(const Cluster& cluster, const ShardId& successor);
 // `down` is either the lost successor or a shard that waits for it.
 std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down);
-// Names the servers whose successor has vanished, if all slots are served without them.
+// Names the servers whose successor has vanished, if all slots belong to other shards.
 std::vector<std::string> lost_successor_warnings(const Cluster& cluster);
 
 }  // namespace vswim::core::status

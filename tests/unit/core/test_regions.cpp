@@ -3,6 +3,7 @@
 
 #include "base/rng.hpp"
 #include "core/placement/replica_places.hpp"
+#include "core/status/lost_successor.hpp"
 #include "core/status/region_plan.hpp"
 #include "core/status/region_report.hpp"
 #include "core/status/waiting.hpp"
@@ -181,6 +182,17 @@ TEST_CASE(
   CHECK(lost.plan().obstacles.size() == 1);
   silent.health = contract::Health::pfail;
   CHECK(lost.plan().obstacles.empty());
+}
+
+TEST_CASE("servers without a successor are offered for reuse only if their slots belong to others") {
+  LostEast lost;
+  auto& shards = lost.status.shards;
+  shards[0].successor = Rng(2).id<ShardId>();
+  CHECK(lost_successor_warnings(lost.status).empty());
+  shards[0].slots.reset();
+  CHECK(lost_successor_warnings(lost.status).empty());
+  shards[1].slots.set();
+  CHECK(lost_successor_warnings(lost.status).size() == 1);
 }
 
 TEST_CASE("a promotion uses an empty copy of unknown age only by force") {
