@@ -50,8 +50,12 @@ std::set<ShardId> replaced_shards(const LocalNode& local) {
 
 std::uint32_t next_attempt(const LocalNode& local, const ShardId& old) {
   std::uint32_t attempt = 0;
-  for (const auto& shard : local.lineage.takeovers_of(old))
-    attempt = std::max(attempt, local.lineage.founding(shard)->attempt + 1);
+  const auto live = live_takeovers(local);
+  for (const auto& shard : local.lineage.takeovers_of(old)) {
+    const bool is_concurrent =
+        live.contains(shard) && !has_published_primary(local, shard) && VSWIM_RULE(takeover_same_attempt);
+    attempt = std::max(attempt, local.lineage.founding(shard)->attempt + (is_concurrent ? 0 : 1));
+  }
   return attempt;
 }
 

@@ -15,7 +15,7 @@ std::optional<Founding> intent_of(const LocalNode& local, const NodeId& node);
 bool has_published_primary(const LocalNode& local, const ShardId& shard);
 // Returns the shards in whose place a user has founded one that has a live server.
 std::set<ShardId> replaced_shards(const LocalNode& local);
-// The number of a new takeover of `old`, which is above that of each earlier one.
+// The number of a new takeover of `old`, which is above that of each earlier one, and equal to that of one that is under way.
 std::uint32_t next_attempt(const LocalNode& local, const ShardId& old);
 // How far the new shard's claims lie above those that this node has seen, so that they also beat those of an earlier founder.
 std::uint32_t claim_lead(const LocalNode& local, const Founding& own);
