@@ -124,7 +124,7 @@ void Turns::reset_shard(const contract::Reset& reset) {
 
 void Turns::on(const contract::Reset& reset) {
   const bool is_shard = reset.which == contract::Namespace::shard;
-  const bool had_slots = node.log.slots().owns_any() || node.slots_of(node.shard()).any();
+  const bool must_stop = reset.is_forgotten && parts.changes.forgotten.could_serve();
   if (is_shard) reset_shard(reset);
   node.view.reset(reset.which);
   node.view.set_identity(reset.self, reset.own_shard);
@@ -133,7 +133,7 @@ void Turns::on(const contract::Reset& reset) {
   node.lineage = {};
   parts.gossip.reset();
   parts.policy.keep_enabled(false);
-  if (reset.is_forgotten && had_slots) parts.changes.forgotten.on_forgotten();
+  if (must_stop) parts.changes.forgotten.on_forgotten();
   parts.changes.substitution.on_new_cluster();
   parts.disputes.on_joined();
   parts.shared.reconciler.catch_up();

@@ -9,6 +9,11 @@ std::string forgotten_key(const ShardId& shard) { return "forgotten:" + shard.he
 
 }  // namespace
 
+bool ForgottenNode::could_serve() const {
+  const bool has_slots = log_.slots().owns_any() || local_.slots_of(local_.shard()).any();
+  return has_slots && (local_.only_member() || view_.primary_of(local_.shard()) == local_.self());
+}
+
 void ForgottenNode::on_forgotten() {
   operations_.save_gossip({local_.gossip_write(forgotten_key(local_.shard()), local_.self().hex())});
 }

@@ -10,7 +10,8 @@ class ForgottenNode : Component {
  public:
   ForgottenNode(Services& services, Rights& rights) : Component(services), rights_(rights) {}
 
-  void on_forgotten();  // The node had slots when it learned of that.
+  bool could_serve() const;  // This has to be asked before the view of the cluster is reset.
+  void on_forgotten();
   void step();
   void tick();
   bool is_barred() const;

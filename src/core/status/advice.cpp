@@ -242,8 +242,7 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
 
 std::string remedy_of_forgotten(const Cluster& cluster) {
   return "the cluster has forgotten this server, so use the remaining servers; to reuse it without its data, "
-         "start it with an empty "
-         "folder; only if no other server has taken its place: " +
+         "start it with an empty folder; only if no other server has taken its place: " +
          at(contact(cluster), cluster_command(cluster, "MEET <host> <port>"));
 }
 
