@@ -18,7 +18,9 @@ void Waits::keep(const Invocation& call, Instant deadline,
 void Waits::limit(std::optional<CommandTicket> client, Duration timeout) {
   if (!client) return;
   add(client, clock_.now + timeout, [this, client](bool late) {
-    if (late) out_.refuse(client, "ERR no answer from the cluster in time; the operation goes on");
+    if (late)
+      out_.refuse(client,
+                  "ERR no answer from the cluster in time; the operation goes on, but may still fail");
     return late;
   });
 }

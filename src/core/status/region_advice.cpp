@@ -34,6 +34,21 @@ std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& s
           at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
 }
 
+// A promotion with FORCE leaves out a shard whose remote replicas are down.
+std::optional<Advice> advice_on_stopped_copy(const Cluster& cluster, const Shard& shard) {
+  const auto copy = std::ranges::find_if(shard.nodes, [&](const Node& node) {
+    return node.is_remote && !node.facts && answers_from(cluster, node.region);
+  });
+  if (copy == shard.nodes.end() || shard.slots.none() || answers_from(cluster, shard.home))
+    return std::nullopt;
+  return Advice{shard_name(cluster, shard) + " is not served here: neither its home region " + shard.home +
+                    " nor its copy in " + copy->region + " answers",
+                "wait for region " + shard.home +
+                    ", which keeps serving if it is only cut off; only if you know that it is lost, start " +
+                    copy->address +
+                    " again, and then run: " + at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
+}
+
 // A home that has learned of a newer copy keeps waiting when the link fails.
 std::optional<Advice> advice_on_silent_copy(const Cluster& cluster, const Shard& shard) {
   const auto silent =
@@ -118,6 +133,9 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
     for (const auto& shard : cluster.shards) {
       if (const auto advice = advice_on_lost_home(cluster, shard))
         return Advice{"this server is cut off from region " + shard.home, advice->remedy};
+    }
+    for (const auto& shard : cluster.shards) {
+      if (auto advice = advice_on_stopped_copy(cluster, shard)) return advice;
     }
   }
   const auto is_elsewhere = [&](const Shard& other) {

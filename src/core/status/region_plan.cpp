@@ -237,7 +237,8 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
         {shard.id, successor->id, {}, joined(std::array{name, "moves to " + successor->address, how}, " ")});
     if (lacks_replicas)
       plan.changes.back().description +=
-          ", and refuses writes until you add a replica or lower swim.min-sync-replicas and "
+          ", and refuses writes, and may not confirm reads, until you add a replica or lower "
+          "swim.min-sync-replicas and "
           "min-replicas-to-write";
     if (!takes_over) continue;
     copies.emplace_back(&shard, &*successor->facts);

@@ -4,6 +4,7 @@
 #include "base/rng.hpp"
 #include "core/placement/replica_places.hpp"
 #include "core/status/lost_successor.hpp"
+#include "core/status/region_advice.hpp"
 #include "core/status/region_plan.hpp"
 #include "core/status/region_report.hpp"
 #include "core/status/waiting.hpp"
@@ -193,6 +194,18 @@ TEST_CASE("servers without a successor are offered for reuse only if their slots
   CHECK(lost_successor_warnings(lost.status).empty());
   shards[1].slots.set();
   CHECK(lost_successor_warnings(lost.status).size() == 1);
+}
+
+TEST_CASE("a server that is cut off names the stopped copy of a shard that was not promoted") {
+  LostEast lost;
+  lost.status.shards[0].home = "west";
+  Node& stopped = lost.status.shards[1].nodes[0];
+  stopped.address = "10.0.0.2:6379";
+  stopped.is_remote = true;
+  stopped.facts.reset();
+  const auto advice = region_advice(lost.status, {Level::down, Cause::cut_off, {}, {}, {}});
+  REQUIRE(advice);
+  CHECK(advice->remedy.ends_with("-h 10.0.0.2 -p 6379 SWIM.REGION PROMOTE FROM east"));
 }
 
 TEST_CASE("a promotion uses an empty copy of unknown age only by force") {
