@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """What docs/regions.md promises, in two regions that are 80 ms apart. bench/regions.py measures the times."""
+import contextlib
 import os
 import subprocess
 import time
@@ -709,13 +710,20 @@ def test_status_names_returned_servers_whose_successor_no_longer_exists():
         wait_for_status(other, f"the data on {address_text(lost)} is from before a takeover")
 
 
-def test_a_replica_that_has_restarted_with_an_empty_file_is_promoted_only_by_force():
+@contextlib.contextmanager
+def separated_pair_without_persistence():
+    """One server in each region. Both have the key, and the link is cut."""
     with TwoRegions(1, 1, {"save": '""'}).assemble() as cluster:
         (home,), (remote,) = cluster.east, cluster.west
         cluster.wait_homes(cluster.east)
         wait_until(lambda: home.call("SET", "key", "value"), "a write")
         cluster.wait_replicated()
         cluster.cut()
+        yield cluster, home, remote
+
+
+def test_a_replica_that_has_restarted_with_an_empty_file_is_promoted_only_by_force():
+    with separated_pair_without_persistence() as (_, _, remote):
         remote.lose()
         remote.start()
         check_refusal(remote, PROMOTE, "has only an empty copy of unknown age in west")
@@ -723,12 +731,7 @@ def test_a_replica_that_has_restarted_with_an_empty_file_is_promoted_only_by_for
 
 
 def test_a_home_that_has_resumed_empty_stops_when_it_finds_a_remote_copy():
-    with TwoRegions(1, 1, {"save": '""'}).assemble() as cluster:
-        (home,), (remote,) = cluster.east, cluster.west
-        cluster.wait_homes(cluster.east)
-        wait_until(lambda: home.call("SET", "key", "value"), "a write")
-        cluster.wait_replicated()
-        cluster.cut()
+    with separated_pair_without_persistence() as (cluster, home, remote):
         home.lose()
         home.start()
         wait_until(lambda: home.call("GET", "key") is None, "the home serves without data", LIMIT_S)
