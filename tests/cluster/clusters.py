@@ -1,5 +1,6 @@
 """Servers that belong together, and the view they must agree on."""
 import pathlib
+import re
 import signal
 
 from expect import equal, wait_until
@@ -105,6 +106,20 @@ class Cluster:
             equal(replica.call("CLUSTER", "REPLICATE", primary.id()), "OK", "REPLICATE")
         if primaries:
             self.wait_ok(limit_s=limit_s)
+
+    def wait_for_shard_ids(self, limit_s=60):
+        """Native servers learn each other's shard ids some seconds after they have met. One that stops before that may leave a
+        nodes.conf in which a replica and its primary differ, and then refuses to start (valkey-io/valkey#774)."""
+        def saved_ids(server):
+            server.call("CLUSTER", "SAVECONFIG")
+            return dict(re.findall(r"^(\w+) \S*shard-id=(\w+)", (server.folder / "nodes.conf").read_text(), re.MULTILINE))
+
+        def agree():
+            first, *others = map(saved_ids, self.running())
+            primaries = [node for node in self.servers[0].nodes().values() if "master" in node.flags]
+            return all(ids == first for ids in others) and len(set(first.values())) <= len(primaries)
+
+        wait_until(agree, "the servers agree on their shard ids", limit_s, every_s=0.1)
 
     def wait_ok(self, servers=None, limit_s=60, covered=SLOTS):
         """All of them agree on a whole, healthy cluster: state ok, nobody suspect, every replica's link up."""

@@ -62,6 +62,7 @@ def start(deployment):
             server.call("CLUSTER", "SET-CONFIG-EPOCH", slots[0] + 1)
         servers.create_small([], list(zip(servers[2:], servers[:2])))
         servers.wait_ok()
+        servers.wait_for_shard_ids()
     for replica in () if is_cluster else servers[1:]:
         replica.call("REPLICAOF", *servers[0].address)
         wait_until(lambda r=replica: follows(r, servers[0]), f"{replica} follows the primary")

@@ -37,6 +37,7 @@ def native_cluster(servers=2 * SHARDS, pairs=(), config=None):
         cluster.create_small(cluster[:SHARDS], [(cluster[replica], cluster[primary]) for replica, primary in pairs])
     else:
         cluster.create(replicas=1)
+    cluster.wait_for_shard_ids()
     return cluster
 
 
