@@ -98,6 +98,22 @@ void Provider::State::tick_forgets(Instant now) {
   }
 }
 
+// The reply includes this node's own record, because the sender may have lost its members.
+void Provider::State::tell_forgotten(const Address& peer, const wire::Packet& packet) {
+  const auto is_own_tombstone = [&](const swim::MemberUpdate& update) {
+    return update.id == record.node && update.status == swim::Status::forgotten;
+  };
+  // Two nodes that have forgotten each other would otherwise reply to each other forever.
+  if (packet.swim && std::ranges::any_of(packet.swim->updates, is_own_tombstone)) return;
+  auto reply = blank_packet(peer);
+  swim::MemberUpdate tombstone;
+  tombstone.id = packet.header.sender;
+  tombstone.life = packet.header.life;
+  tombstone.status = swim::Status::forgotten;
+  reply.swim = wire::SwimPart{swim::Rumours{}, {swim->self(), tombstone}};
+  transmit(peer, std::move(reply));
+}
+
 // ---- myself ----
 
 void Provider::State::start_reset(Instant now, std::optional<Ticket> ticket, bool new_node_id) {
@@ -196,7 +212,7 @@ void Provider::State::become_alone(Instant now) {
   save_node_record();
   if (join) end_join(false, "the cluster forgot this node");
   settings.seeds.clear();
-  replace_cluster(now, {}, {});
+  replace_cluster(now, {}, {}, Departure::forgotten);
   const auto* seat = own_seat();
   if (move || seat == nullptr) return;
   // The only vote of a shard that has other members: one of them may serve by a user's word (TAKEOVER), and

@@ -60,18 +60,18 @@ void Provider::State::on_packet(Instant now, const Address& from, wire::Packet& 
     return;
   }
   if (swim->is_forgotten(sender, packet.header.life.join)) {
-    // It has not heard yet: tell it, and nothing else but who says so (it may have lost its members).
-    auto reply = blank_packet(peer);
-    swim::MemberUpdate tombstone;
-    tombstone.id = sender;
-    tombstone.life = packet.header.life;
-    tombstone.status = swim::Status::forgotten;
-    reply.swim = wire::SwimPart{swim::Rumours{}, {swim->self(), tombstone}};
-    transmit(peer, std::move(reply));
-    return;
+    // It may believe this node only after it has seen its members (strangers.cpp).
+    const auto* request = packet.control ? std::get_if<wire::SnapshotRequest>(&*packet.control) : nullptr;
+    if (request != nullptr && request->scope == contract::Scope::global)
+      on_repair_request(now, peer, *request);
+    return tell_forgotten(peer, packet);
   }
   if (const auto* died = death_in(packet)) {  // what comes with it is a stand-in's
     if (on_death(now, packet, *died)) on_shard_log(now, packet);
+    return;
+  }
+  if (!admits_sender(now, peer, packet)) {
+    ++counters.unknown_sender;
     return;
   }
   learn_own_address(now, packet.header.observed);

@@ -252,14 +252,14 @@ void Provider::State::on_join_verdict(Instant now, const contract::JoinVerdict& 
 
 void Provider::State::switch_cluster(Instant now) {
   const auto answer = *join->answer;
-  replace_cluster(now, answer.members, answer.global);
+  replace_cluster(now, answer.members, answer.global, Departure::joined);
   note(NoteLevel::notice,
        "joined cluster " + record.cluster.hex() + " of " + std::to_string(swim->size() - 1) + " other nodes");
   end_join(true, {});
 }
 
 void Provider::State::replace_cluster(Instant now, const std::vector<swim::MemberUpdate>& members,
-                                      const gossip::Snapshot& snapshot) {
+                                      const gossip::Snapshot& snapshot, Departure departure) {
   swim.emplace(settings.swim, self_record(), now, fork_rng());
   swim->set_seeds(settings.seeds);
   swim->merge(now, members, false);
@@ -274,9 +274,8 @@ void Provider::State::replace_cluster(Instant now, const std::vector<swim::Membe
   for (const auto& address : reachable) swim->announce_to(now, address);
   global->clear(now);
   global->take_output();
-  const bool is_forgotten = members.empty();  // A cluster that this node joins has members.
   emit(contract::Reset{contract::Namespace::global, namespace_number, record.node, record.membership.shard,
-                       is_forgotten});
+                       departure == Departure::forgotten});
   global->apply_snapshot(now, snapshot);
   members_dirty = gossip_dirty = view_dirty = true;
 }

@@ -5,6 +5,7 @@
 //   start.cpp        from a state file to a running node
 //   state_file.cpp   records out: appends, compaction, what waits for the disk
 //   inbound.cpp      a verified packet to the machines
+//   strangers.cpp    whether to listen to an unknown sender
 //   outbound.cpp     machines' messages to packets
 //   own_address.cpp  where this node is reached
 //   seats.cpp        shard-log seats: opening, events, ending
@@ -50,6 +51,15 @@ struct PendingJoin {
   bool invited_peer = false;               // the other side joins us; we wait for its JoinResult
   bool streams_pass = false, datagrams_pass = false;  // it answered by them
   std::uint64_t write = 0;  // state-file write that must be durable before the switch; 0: none yet
+};
+
+// Why a node leaves its cluster.
+enum class Departure : std::uint8_t { joined, forgotten };
+
+// An unknown node that has sent a packet (strangers.cpp).
+struct Stranger {
+  Instant asked_at = Instant::long_ago();
+  std::optional<Instant> refused_at;
 };
 
 // REPLICATE, NO ONE or the landing in a fresh shard, as the mover (move.cpp).
@@ -205,6 +215,7 @@ struct Provider::State {
                               // alone
   NodeId accepted_joiner;
   std::optional<Address> refused_inviter;
+  std::map<std::pair<NodeId, JoinNumber>, Stranger> unknown_senders;
 
   // view
   bool view_dirty = true;
@@ -277,6 +288,10 @@ struct Provider::State {
   template <class Answer>
   void on_repair(Instant now, const Address& peer, const Answer& answer);
   Holding holding(contract::Scope scope);
+
+  // ---- strangers.cpp
+  bool admits_sender(Instant now, const Address& peer, const wire::Packet& packet);
+  void ask_for_members(const Address& peer);
 
   // ---- own_address.cpp
   void learn_own_address(Instant now, const Address& observed);
@@ -376,7 +391,7 @@ struct Provider::State {
   void tick_join(Instant now);
   // Another cluster id, the members and registers that come with it (none: alone).
   void replace_cluster(Instant now, const std::vector<swim::MemberUpdate>& members,
-                       const gossip::Snapshot& snapshot);
+                       const gossip::Snapshot& snapshot, Departure departure);
 
   // ---- move.cpp
   void start_move(Instant now, std::optional<Ticket> ticket, const ShardId& target, bool fresh);
@@ -394,6 +409,7 @@ struct Provider::State {
   void ask_to_drop(Instant now, PendingForget& forget);
   void on_drop_answer(Instant now, std::uint64_t request, contract::Outcome outcome, const std::string& text);
   void tick_forgets(Instant now);
+  void tell_forgotten(const Address& peer, const wire::Packet& packet);  // to the sender of that packet
   void start_reset(Instant now, std::optional<Ticket> ticket, bool new_node_id);
   void advance_reset(Instant now);
   void say_farewell(const ShardId& new_shard);
