@@ -41,6 +41,8 @@ struct Shard {
   std::optional<Event> dropped;      // the last writes that a server lost when it gave way to this shard
 
   const Node* primary() const { return has_primary ? &nodes.front() : nullptr; }
+  // The successor that this shard waits for, although none of its servers is alive.
+  std::optional<ShardId> lost_successor() const { return is_replaced ? std::nullopt : successor; }
   // Who knows most of the shard's log: its leader, else its primary, else anybody who answered.
   const Facts* word() const;
 };

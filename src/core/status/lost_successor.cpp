@@ -6,14 +6,10 @@
 
 namespace vswim::core::status {
 
-bool awaits_failed(const Shard& shard, const ShardId& successor) {
-  return shard.successor == successor && !shard.is_replaced;
-}
-
 Shard servers_awaiting(const Cluster& cluster, const ShardId& successor) {
   Shard all;
   for (const auto& shard : cluster.shards) {
-    if (awaits_failed(shard, successor))
+    if (shard.lost_successor() == successor)
       all.nodes.insert(all.nodes.end(), shard.nodes.begin(), shard.nodes.end());
   }
   return all;
@@ -34,7 +30,7 @@ std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, cons
 std::vector<std::string> lost_successor_warnings(const Cluster& cluster) {
   std::vector<std::string> waiting;
   for (const auto& shard : cluster.shards) {
-    if (!shard.successor || shard.is_replaced || cluster.find(*shard.successor) != nullptr) continue;
+    if (const auto lost = shard.lost_successor(); !lost || cluster.find(*lost) != nullptr) continue;
     if (shard.slots.any()) return {};  // Its data is still needed.
     for (const auto& node : shard.nodes) {
       if (node.facts) waiting.push_back(node.address);

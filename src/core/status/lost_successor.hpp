@@ -6,7 +6,6 @@
 
 namespace vswim::core::status {
 
-bool awaits_failed(const Shard& shard, const ShardId& successor);
 // Returns the servers that wait for `successor`, as if they were in one shard. Some may have left their shard while trying to join.
 Shard servers_awaiting(const Cluster& cluster, const ShardId& successor);
 // `down` is either the lost successor or a shard that waits for it.

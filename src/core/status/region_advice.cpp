@@ -24,23 +24,32 @@ const Node* best_remote_copy(const Shard& shard) {
   return newest_copy(shard, [](const Node& node) { return node.is_remote && node.facts->has_copy; });
 }
 
+// Returns a remote replica that does not answer, although its region does.
+const Node* stopped_copy(const Cluster& cluster, const Shard& shard) {
+  const auto copy = std::ranges::find_if(shard.nodes, [&](const Node& node) {
+    return node.is_remote && !node.facts && answers_from(cluster, node.region);
+  });
+  return copy == shard.nodes.end() ? nullptr : &*copy;
+}
+
 std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& shard) {
   const Node* copy = best_remote_copy(shard);
   if (copy == nullptr || shard.slots.none() || answers_from(cluster, shard.home)) return std::nullopt;
+  const Node* stopped = stopped_copy(cluster, shard);
+  const std::string preparation =
+      stopped == nullptr ? ""
+                         : ", start " + stopped->address + " again (if you cannot, add FORCE), and then run";
   return Advice{
       shard_name(cluster, shard) + " is not served here: no server of its home region " + shard.home +
           " answers",
-      "wait for that region, which keeps serving if it is only cut off; only if you know that it is lost: " +
-          at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
+      "wait for that region, which keeps serving if it is only cut off; only if you know that it is lost" +
+          preparation + ": " + at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
 }
 
 // A promotion with FORCE leaves out a shard whose remote replicas are down.
 std::optional<Advice> advice_on_stopped_copy(const Cluster& cluster, const Shard& shard) {
-  const auto copy = std::ranges::find_if(shard.nodes, [&](const Node& node) {
-    return node.is_remote && !node.facts && answers_from(cluster, node.region);
-  });
-  if (copy == shard.nodes.end() || shard.slots.none() || answers_from(cluster, shard.home))
-    return std::nullopt;
+  const Node* copy = stopped_copy(cluster, shard);
+  if (copy == nullptr || shard.slots.none() || answers_from(cluster, shard.home)) return std::nullopt;
   return Advice{shard_name(cluster, shard) + " is not served here: neither its home region " + shard.home +
                     " nor its copy in " + copy->region + " answers",
                 "wait for region " + shard.home +

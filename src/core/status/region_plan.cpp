@@ -87,7 +87,7 @@ void assign_slots(const Cluster& cluster, Copies copies, RegionPlan& plan) {
   for (const auto& [shard, facts] : copies) moving |= left & (facts->leaving_slots | facts->arriving_slots);
   left &= ~leaving_others;
   // Replication may have moved the keys of a slot after the shard logs were cut off.
-  const SlotSet unambiguous = occupied_once(copies);
+  const SlotSet unambiguous = VSWIM_RULE(region_slot_follows_keys) ? occupied_once(copies) : SlotSet{};
   for (const auto& [shard, facts] : copies) {
     const SlotSet only_here = left & unambiguous & facts->occupied_slots;
     moving |= facts->age_ms != 0 ? only_here : only_here & ~shard->slots;
@@ -133,9 +133,8 @@ std::string newer_copy(const Shard& shard, const Node& successor, const RegionMo
       return "has a newer copy on " + node.address + " in " + node.region;
     if (node.facts && node.facts->loading)
       return "may have a newer copy that " + node.address + " is still loading";
-    // A server that loads slowly does not answer, although its node is alive on the cluster bus.
-    if (!node.facts && node.health == contract::Health::ok && node.region != move.from && !node.arbiter)
-      return "may have a newer copy on " + node.address + " (it is not answering, and may be loading)";
+    if (!node.facts && node.region != move.from && !node.arbiter && VSWIM_RULE(region_silent_copy))
+      return "may have a newer copy on " + node.address + " (it does not answer; start it if you can)";
   }
   return "";
 }
@@ -145,7 +144,7 @@ std::string avoidable_loss(const Shard& shard, const Node& successor, const Regi
   if (const auto newer = newer_copy(shard, successor, move); !newer.empty())
     return newer + ", which FORCE would discard";
   // A replica that restarts loads the file of its last full sync, even if it is set not to save.
-  if (successor.facts->age_ms != 0 || successor.facts->keys > 0) return "";
+  if (successor.facts->age_ms != 0 || successor.facts->keys > 0 || !VSWIM_RULE(region_empty_copy)) return "";
   return "has only an empty copy of unknown age in " + successor.region + ", with which FORCE would continue";
 }
 
@@ -167,10 +166,10 @@ std::string why_no_move(const Shard& shard, const RegionMove& move) {
   return "has no primary that answers and serves";
 }
 
-// If a promoted server has died before the others could join it, they may be in several shards by now. The one with the newest
-// copy stands for all of them, and gets the slots that the lost server has claimed.
-void replace_lost_successor(Cluster& cluster, const ShardId& successor, const RegionMove& move) {
-  const auto waits = [&](const Shard& shard) { return awaits_failed(shard, successor); };
+// If a promoted server has died before the others could join it, they may be in several shards by now. They are planned as one
+// shard, which has the id of the one with the newest copy. It includes the lost server if that has served, and gets its slots.
+void group_around_lost_successor(Cluster& cluster, const ShardId& successor, const RegionMove& move) {
+  const auto waits = [&](const Shard& shard) { return shard.lost_successor() == successor; };
   const auto moves = [&](const Shard& shard) { return waits(shard) && is_to_move(cluster, shard, move); };
   const Shard* lost = cluster.find(successor);
   const bool is_in_lost_region =
@@ -179,30 +178,33 @@ void replace_lost_successor(Cluster& cluster, const ShardId& successor, const Re
   const Shard waiting = servers_awaiting(cluster, successor);
   const Node* best = best_copy(waiting, move.to);
   if (best == nullptr) return;
-  const auto is_chosen = [&](const Shard& shard) {
+  Shard& group = *std::ranges::find_if(cluster.shards, [&](const Shard& shard) {
     return std::ranges::count(shard.nodes, best->id, &Node::id) > 0;
+  });
+  group.home = move.from;
+  const auto is_absorbed = [&, id = group.id](const Shard& shard) {
+    return shard.id != id && (waits(shard) || (shard.id == successor && shard.slots.any()));
   };
-  Shard& chosen = *std::ranges::find_if(cluster.shards, is_chosen);
-  chosen.home = move.from;
-  for (auto& shard : cluster.shards) {
-    if (&shard == &chosen || (!waits(shard) && shard.id != successor)) continue;
-    chosen.slots |= std::exchange(shard.slots, {});
-    for (auto& node : shard.nodes) node.facts.reset();
+  for (const auto& shard : cluster.shards) {
+    if (!is_absorbed(shard)) continue;
+    group.slots |= shard.slots;
+    group.nodes.insert(group.nodes.end(), shard.nodes.begin(), shard.nodes.end());
   }
+  std::erase_if(cluster.shards, is_absorbed);
 }
 
-void replace_lost_successors(Cluster& cluster, const RegionMove& move) {
+void group_around_lost_successors(Cluster& cluster, const RegionMove& move) {
   std::set<ShardId> successors;
   for (const auto& shard : cluster.shards) {
-    if (shard.successor && !shard.is_replaced) successors.insert(*shard.successor);
+    if (const auto lost = shard.lost_successor()) successors.insert(*lost);
   }
-  for (const auto& successor : successors) replace_lost_successor(cluster, successor, move);
+  for (const auto& successor : successors) group_around_lost_successor(cluster, successor, move);
 }
 
 }  // namespace
 
 RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
-  if (move.may_take_over) replace_lost_successors(cluster, move);
+  if (move.may_take_over) group_around_lost_successors(cluster, move);
   RegionPlan plan;
   Copies copies;
   for (const auto& shard : cluster.shards) {
