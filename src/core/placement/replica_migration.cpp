@@ -1,6 +1,7 @@
 #include "core/placement/replica_migration.hpp"
 
 #include "base/assert.hpp"
+#include "core/failover/kinship.hpp"
 #include "core/placement/picture.hpp"
 #include "core/placement/shard_count.hpp"
 
@@ -19,6 +20,17 @@ std::size_t barrier(const Settings& settings) {
 
 bool any_shard(const Picture& picture, const std::function<bool(const PlacedShard&)>& is) {
   return std::ranges::any_of(picture.shards, is) || std::ranges::any_of(picture.without, is);
+}
+
+// Returns the shard that needs `node` as its copy in another region. A cluster that forms itself evens out its shards anyway. And
+// the servers of a replaced shard may yet return and join its successor.
+std::optional<ShardId> remote_place_of(const LocalNode& local, const Picture& picture, const NodeId& node) {
+  if (local.settings.shards != 0 || !local.is_remote(node) || !VSWIM_RULE(remote_replica_migration))
+    return std::nullopt;
+  const auto plan = share_remote_replicas(picture);
+  const auto is_replaced = [&](const auto& shard) { return successor_of(local, shard.first).has_value(); };
+  if (!plan.contains(node) || std::ranges::any_of(local.view.shards(), is_replaced)) return std::nullopt;
+  return plan.at(node);
 }
 
 }  // namespace
@@ -60,6 +72,11 @@ bool ReplicaMigration::may_migrate() const {
          changes_.may_move() && engine_.is_replica && !local_.is_gone(log_.primaryship()->node);
 }
 
+void ReplicaMigration::request_move(const ShardId& to) {
+  s_.request = {rng_.next() >> 2, to, now_};
+  out_.send(*view_.primary_of(to), MoveQuestion{to, s_.request->number});
+}
+
 // A replica that restarts is back within the first delay, which a native cluster has too. Free servers get the second one as their
 // turn. The orphan is asked first, because a consent to leave keeps the other replicas of this shard from leaving for a while.
 void ReplicaMigration::tick() {
@@ -68,16 +85,18 @@ void ReplicaMigration::tick() {
   note_gains(picture);
   find_orphans(picture);
   s_.request.reset();
-  if (orphaned_.empty() || !may_migrate()) return;
+  const auto remote_place = remote_place_of(local_, picture, local_.self());
+  s_.spare_since = remote_place ? std::min(s_.spare_since, now_) : Instant::never();
+  if (!may_migrate()) return;
+  // The delay leaves time to a user who is adding replicas one by one.
+  if (remote_place && now_ >= s_.spare_since + seconds(15)) return request_move(*remote_place);
+  if (orphaned_.empty()) return;
   for (const Duration delay : {seconds(5), seconds(15)}) {
     const auto plan =
         plan_replicas(picture, settings_.shards == 0 ? 0 : wanted_replicas(settings_), barrier(settings_));
     const auto own = plan.find(local_.self());
     VSWIM_ASSERT(own == plan.end() || orphaned_.contains(own->second), "a replica is sent only to an orphan");
-    if (own != plan.end() && now_ >= orphaned_.at(own->second) + delay) {
-      s_.request = {rng_.next() >> 2, own->second, now_};
-      return out_.send(*view_.primary_of(own->second), MoveQuestion{own->second, s_.request->number});
-    }
+    if (own != plan.end() && now_ >= orphaned_.at(own->second) + delay) return request_move(own->second);
     picture.free.clear();
   }
 }
@@ -109,11 +128,12 @@ bool ReplicaMigration::binds(const Consent& consent, const NodeId& requester) co
 bool ReplicaMigration::may_leave(const NodeId& node) const {
   // A replica that never takes over is a copy, but it confirms no writes.
   const bool any_copy_counts = settings_.shards != 0 && settings_.confirming_replicas == 0;
+  const bool is_needed_elsewhere = remote_place_of(local_, picture_of(local_), node).has_value();
   const auto remaining = std::ranges::count_if(local_.reachable_peers(), [&](const NodeId& peer) {
     const auto* info = view_.info(peer);
     return peer != node && info != nullptr && !info->draining && info->health == "online" &&
            (view_.offset(peer).value_or(OffsetRegister{}).may_stand ||
-            (any_copy_counts && info->no_failover));
+            (any_copy_counts && info->no_failover) || (is_needed_elsewhere && local_.is_remote(peer)));
   });
   return !binds(s_.leaving, node) && static_cast<std::size_t>(remaining) >= barrier(settings_);
 }
@@ -126,8 +146,8 @@ bool ReplicaMigration::is_wanted(const NodeId& node) const {
   const bool has_slots = log_.slots().owns_any();
   const bool has_room = has_slots && static_cast<std::size_t>(staying) <= wanted_replicas(settings_);
   const auto is_planned = [&] {
-    return settings_.shards != 0 &&
-           std::ranges::any_of(places_of_free_servers(local_),
+    if (settings_.shards == 0) return remote_place_of(local_, picture_of(local_), node) == local_.shard();
+    return std::ranges::any_of(places_of_free_servers(local_),
                                [&](const auto& place) { return place.second == local_.shard(); });
   };
   return (has_slots || policy_.rebalances()) &&

@@ -1,4 +1,4 @@
-// Gives a replica to a primary that has slots and has lost all of its own. Every replica computes the same plan
+// Gives a replica to a primary that has slots and has lost all of its own, or lacks one in another region. Every replica computes the same plan
 // (replica_places.hpp), and knows whether it is the one to go. Both primaries have to consent first, each to one node at a time. So
 // a donor never keeps fewer replicas than the barrier, an orphan does not get two, and nobody joins a primary without a lease.
 #pragma once
@@ -33,6 +33,7 @@ class ReplicaMigration : Component {
   void note_gains(const Picture& picture);
   void find_orphans(Picture& picture);
   bool may_migrate() const;
+  void request_move(const ShardId& to);
   bool binds(const Consent& consent, const NodeId& requester) const;
   bool may_leave(const NodeId& node) const;
   bool is_wanted(const NodeId& node) const;
@@ -43,6 +44,8 @@ class ReplicaMigration : Component {
   std::set<ShardId> gained_slots_;  // They got their first slots while other shards had replicas.
   struct State {
     std::optional<Request> request;
+    Instant spare_since =
+        Instant::never();     // Another shard has needed this node as its remote copy since then.
     Consent leaving, coming;  // the last ones that it has given as a primary
   } s_;
 };

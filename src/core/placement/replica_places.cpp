@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "core/registers/metadata.hpp"
+
 namespace vswim::core {
 
 namespace {
@@ -197,6 +199,12 @@ std::vector<Donor> donors_of(const Picture& picture) {
   return donors;
 }
 
+bool lacks_remote_copies(const Picture& picture, const PlacedShard& shard, const std::string& region) {
+  return shard.keeps_its_primary() && !shard.bereaved && regions_differ(shard.home, region) &&
+         copies_in(shard.members, region) <= picture.confirming_replicas &&
+         copies_in(picture.free, region) == 0;
+}
+
 }  // namespace
 
 std::size_t copies_in(const std::vector<PlacedServer>& servers, const std::string& region) {
@@ -259,6 +267,32 @@ Plan plan_replicas(const Picture& picture, std::size_t replicas, std::size_t bar
     if (!best) break;
     plan[best->replica] = orphan.shard;
     std::erase_if(best->donor->replicas, [&](const auto& replica) { return replica.id == best->replica; });
+  }
+  return plan;
+}
+
+Plan share_remote_replicas(const Picture& picture) {
+  std::map<std::string, std::vector<std::vector<NodeId>>>
+      donors;  // by region, the replicas of each shard there
+  for (const auto& shard : picture.shards) {
+    std::map<std::string, std::vector<NodeId>> remote;
+    for (const auto& replica : shard.good_replicas()) {
+      if (!shard.bereaved && regions_differ(shard.home, replica.region))
+        remote[replica.region].push_back(replica.id);
+    }
+    for (auto& [region, replicas] : remote) {
+      if (replicas.size() > 1) donors[region].push_back(std::move(replicas));
+    }
+  }
+  Plan plan;
+  for (auto& [region, offers] : donors) {
+    for (const auto& shard : picture.shards) {
+      if (!lacks_remote_copies(picture, shard, region)) continue;
+      auto& largest = *std::ranges::max_element(offers, {}, [](const auto& one) { return one.size(); });
+      if (largest.size() < copies_in(shard.members, region) + 2) continue;
+      plan[largest.back()] = shard.shard;
+      largest.pop_back();
+    }
   }
   return plan;
 }

@@ -173,16 +173,38 @@ TEST_CASE("a copy from before a takeover loses against any copy of the shard, wh
   }
 }
 
-TEST_CASE(
-    "a promotion waits for a server that is alive but does not answer, unless it is in the lost region") {
+TEST_CASE("a promotion waits for a server that does not answer, unless it is in the lost region") {
   LostEast lost;
   Node& silent = lost.status.shards[0].nodes.emplace_back();
   silent.region = "east";
   CHECK(lost.plan().obstacles.empty());
   silent.region = "west";
   CHECK(lost.plan().obstacles.size() == 1);
-  silent.health = contract::Health::pfail;
-  CHECK(lost.plan().obstacles.empty());
+  silent.health = contract::Health::fail;
+  CHECK(lost.plan().obstacles.size() == 1);
+  CHECK(plan_move(lost.status, {"east", "west", {}, true, true}).obstacles.empty());
+}
+
+TEST_CASE("a shard without a copy in a region gets one that another shard can spare") {
+  Rng random(1);
+  const auto shard_with = [&](std::initializer_list<const char*> regions) {
+    PlacedShard shard{random.id<ShardId>(), {}};
+    for (const char* region : regions)
+      shard.members.push_back({random.id<NodeId>(), shard.shard, "", "", true, true, region});
+    shard.primary = shard.members.front().id;
+    shard.home = "west";
+    return shard;
+  };
+  Picture picture;
+  picture.shards = {shard_with({"west", "east", "east"}), shard_with({"west", "west"}), shard_with({"west"})};
+  const auto plan = share_remote_replicas(picture);
+  REQUIRE(plan.size() == 1);
+  CHECK(plan.at(picture.shards[0].members.back().id) == picture.shards[1].shard);
+  SECTION("but not while a failed member may return") {
+    picture.shards[1].bereaved = picture.shards[2].bereaved = true;
+  }
+  SECTION("or while that region has a free server") { picture.free = {picture.shards[0].members.back()}; }
+  CHECK(share_remote_replicas(picture).empty());
 }
 
 TEST_CASE("servers without a successor are offered for reuse only if their slots belong to others") {
