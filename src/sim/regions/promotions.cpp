@@ -97,7 +97,7 @@ void RegionsRun::repeat_promotion(NodeIndex primary) {
   }
   cluster_.run_for(seconds(has_served ? 30 : 10));
   const WorldTime repeated = cluster_.now();
-  cluster_.call(other, command);
+  promote_with_force_if_needed(other, lost);
   cluster_.run_for(seconds(8));
   if (served_slots(sides_[1 - lost]) != core::slot_count)
     violate("liveness", "slots stay down after a repeated promotion");
@@ -106,6 +106,14 @@ void RegionsRun::repeat_promotion(NodeIndex primary) {
   const WorldTime returned = cluster_.now();
   if (settle("a repeated promotion")) ledger_.expect_writes(repeated, returned, "a repeated promotion");
   ledger_.checks_reads = true;
+}
+
+void RegionsRun::promote_with_force_if_needed(NodeIndex coordinator, Region lost) {
+  std::vector<std::string> command{"REGION", "PROMOTE", "FROM", region_names[lost]};
+  if (cluster_.call(coordinator, command).value_or("").find("(it does not answer") == std::string::npos)
+    return;
+  command.emplace_back("FORCE");
+  cluster_.call(coordinator, command);
 }
 
 bool RegionsRun::promote_until_served(Region to) {

@@ -31,6 +31,7 @@ class RegionsRun {
   bool has_double_faults() const { return settings_.seed % 8 == 6; }
   bool has_hurried_operator() const { return settings_.seed % 8 == 3; }
   bool loses_both_regions() const { return settings_.seed % 16 == 7; }
+  bool has_damaged_regions() const { return settings_.seed % 16 == 9; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
   // regions_run.cpp: the course of a run, and the state at rest
@@ -61,9 +62,17 @@ class RegionsRun {
   void repeat_while_news_is_late(const std::vector<std::string>& command, Region to);
   void promote(NodeIndex primary);
   void repeat_promotion(NodeIndex primary);
+  void promote_with_force_if_needed(NodeIndex coordinator, Region lost);
   bool promote_until_served(Region to);
   void lose_promoted_region(NodeIndex primary);
   void lose_promoted_region_during_sync(NodeIndex primary);
+
+  // damaged_regions.cpp
+  void promote_while_newest_copy_is_down(NodeIndex primary);
+  void promote_empty_copies(NodeIndex primary);
+  void promote_after_unlogged_move(NodeIndex primary);
+  void replace_server(NodeIndex node);
+  void forget_promoted_region(NodeIndex primary);
 
   NodeIndex any_of(const std::vector<NodeIndex>& nodes) { return nodes[rng_.below(nodes.size())]; }
   Duration up_to(Duration longest) {

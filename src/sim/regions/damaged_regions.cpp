@@ -1,0 +1,103 @@
+// Events in which the region that is promoted has troubles of its own: its copies are down, empty or in doubt, or it is lost too.
+#include "sim/regions/run_state.hpp"
+
+namespace vswim::sim {
+
+// One remote replica misses some writes, and the other one is down when the home is lost. The user starts it only if asked to.
+void RegionsRun::promote_while_newest_copy_is_down(NodeIndex primary) {
+  const Region lost = region_of(primary), to = 1 - lost;
+  auto newer = members(cluster_.shard_of(primary), to);
+  const NodeIndex older = newer.back();
+  newer.pop_back();
+  ledger_.checks_reads = false;
+  cluster_.network().delay_replication(primary, older, cluster_.now() + seconds(8));
+  for (const auto node : sides_[lost]) cluster_.cut(node, older);
+  cluster_.run_for(seconds(4));
+  const WorldTime replicated = cluster_.now();
+  cluster_.run_for(seconds(1));
+  for (const auto node : sides_[lost]) cluster_.crash(node);
+  for (const auto node : newer) cluster_.crash(node);
+  cluster_.run_for(up_to(seconds(40)));
+  cluster_.call(older, {"REGION", "PROMOTE", "FROM", region_names[lost]});
+  cluster_.run_for(seconds(5));
+  for (const auto node : newer) cluster_.restart(node);
+  cluster_.run_for(seconds(5));
+  if (!promote_until_served(to) || !settle("a promotion without the newest copy")) return;
+  ledger_.expect_writes(began_, replicated, "a promotion without the newest copy");
+  ledger_.checks_reads = true;
+}
+
+// The remote replicas of a shard restart without data while the link is down. A promotion would empty the home when it returns.
+void RegionsRun::promote_empty_copies(NodeIndex primary) {
+  const Region home = region_of(primary);
+  const auto copies = members(cluster_.shard_of(primary), 1 - home);
+  cluster_.split(sides_[0], sides_[1]);
+  const WorldTime cut = cluster_.now();
+  for (const auto node : copies) cluster_.crash(node);
+  for (const auto node : copies)
+    cluster_.restart(node, {.with_data = false, .exact_data = false, .loading = {}});
+  cluster_.run_for(seconds(1) + up_to(seconds(10)));
+  cluster_.call(any_of(sides_[1 - home]), {"REGION", "PROMOTE", "FROM", region_names[home]});
+  cluster_.run_for(seconds(8));
+  if (settle("a promotion of empty copies"))
+    ledger_.expect_writes(began_, cut, "a promotion of empty copies");
+}
+
+// Only replication reaches the remote replicas while a slot moves, so their logs and their gossip still name the former owner.
+void RegionsRun::promote_after_unlogged_move(NodeIndex primary) {
+  const Region lost = region_of(primary), to = 1 - lost;
+  cluster_.call(primary, {"REGION", "SWITCHOVER"});
+  if (!settle("a switchover")) return;
+  ledger_.checks_reads = false;
+  const WorldTime before_move = cluster_.now();
+  for (const auto from : sides_[lost]) {
+    for (const auto node : sides_[to]) cluster_.network().set_extra_loss(from, node, 1'000'000);
+  }
+  move_slot();
+  cluster_.run_for(seconds(15));
+  for (const auto node : sides_[lost]) cluster_.crash(node);
+  if (!promote_until_served(to) || !settle("a promotion after a slot migration")) return;
+  ledger_.expect_writes(began_, before_move, "a promotion after a slot migration");
+  ledger_.checks_reads = true;
+}
+
+void RegionsRun::replace_server(NodeIndex node) {
+  if (cluster_.node(node).alive()) cluster_.crash(node);
+  cluster_.wipe_disk(node);
+  cluster_.restart(node, {.with_data = false, .exact_data = false, .loading = {}});
+}
+
+// The promoted region gets a new server and is then lost. The former home returns, and forgets the servers that it knows there.
+// The new server returns after that, and must not bring the promotion with it.
+void RegionsRun::forget_promoted_region(NodeIndex primary) {
+  if (world_.shards == 0) return;  // New servers find their places only in a cluster that forms itself.
+  const Region first = region_of(primary), second = 1 - first;
+  cluster_.call(primary, {"REGION", "SWITCHOVER"});
+  if (!settle("a switchover")) return;
+  std::vector<std::string> known;
+  for (const auto node : sides_[second]) known.push_back(cluster_.node(node).id().hex());
+  ledger_.checks_reads = false;
+  for (const auto node : sides_[first]) cluster_.crash(node);
+  if (!promote_until_served(second)) return;
+  cluster_.run_for(seconds(5));
+  const NodeIndex added =
+      *std::ranges::find_if_not(sides_[second], [&](NodeIndex node) { return cluster_.serves(node); });
+  replace_server(added);
+  cluster_.run_for(seconds(10) + up_to(seconds(50)));
+  for (const auto node : sides_[second]) cluster_.crash(node);
+  for (const auto node : sides_[first]) cluster_.restart(node);
+  cluster_.run_for(seconds(30));
+  for (const auto& id : known) cluster_.call(primary, {"FORGET", id});
+  cluster_.run_for(seconds(2));
+  const WorldTime forgotten = cluster_.now();
+  cluster_.restart(added);
+  const auto is_interrupted = [&] { return served_slots(sides_[first]) != core::slot_count; };
+  if (cluster_.wait_until(is_interrupted, seconds(30)))
+    return violate("I37", "a promotion has taken effect after its servers were forgotten");
+  for (const auto node : sides_[second]) replace_server(node);
+  if (!settle("forgetting a promoted region")) return;
+  ledger_.expect_writes(forgotten, cluster_.now() - seconds(1), "forgetting a promoted region");
+  ledger_.checks_reads = true;
+}
+
+}  // namespace vswim::sim
