@@ -27,20 +27,28 @@ void RegionsRun::promote_while_newest_copy_is_down(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
-// The remote replicas of a shard restart without data while the link is down. A promotion would empty the home when it returns.
+// The remote replicas of a shard restart with empty files while the link is down. A promotion would empty the home when it returns.
 void RegionsRun::promote_empty_copies(NodeIndex primary) {
   const Region home = region_of(primary);
   const auto copies = members(cluster_.shard_of(primary), 1 - home);
+  ledger_.checks_reads = false;
   cluster_.split(sides_[0], sides_[1]);
   const WorldTime cut = cluster_.now();
-  for (const auto node : copies) cluster_.crash(node);
-  for (const auto node : copies)
-    cluster_.restart(node, {.with_data = false, .exact_data = false, .loading = {}});
+  for (const auto node : copies) {
+    // A replica that never saves still has the file of its full sync, from when the shard was empty.
+    auto file = cluster_.node(node).engine().image();
+    file.data = {};
+    file.history = std::string(file.history.size(), '0');
+    file.offset = file.version.offset = 1;
+    cluster_.crash(node);
+    cluster_.restart(node, {.loading = {}, .dump = std::move(file)});
+  }
   cluster_.run_for(seconds(1) + up_to(seconds(10)));
   cluster_.call(any_of(sides_[1 - home]), {"REGION", "PROMOTE", "FROM", region_names[home]});
   cluster_.run_for(seconds(8));
-  if (settle("a promotion of empty copies"))
-    ledger_.expect_writes(began_, cut, "a promotion of empty copies");
+  if (!settle("a promotion of empty copies")) return;
+  ledger_.expect_writes(began_, cut, "a promotion of empty copies");
+  ledger_.checks_reads = true;
 }
 
 // Only replication reaches the remote replicas while a slot moves, so their logs and their gossip still name the former owner.

@@ -81,6 +81,7 @@ class Actor {
   void forget(const Words& words);
   void clock(const Words& words);
   void slew(const Words& words);
+  void set_region(const Words& words);
   void add(const Words& words);
   void call(const Words& words);
 

@@ -214,6 +214,14 @@ void Actor::slew(const Words& words) {
   cluster_.node(node(words[1])).slew(rate_of(words[2]));
 }
 
+void Actor::set_region(const Words& words) {
+  if (words.size() < 3) puzzled(words);
+  for (const auto index : nodes_of(from(words, 2))) {
+    cluster_.node(index).config().region = words[1];
+    cluster_.node(index).reconfigure();
+  }
+}
+
 void Actor::add(const Words& words) {
   if (words.size() >= 5 && joined({words.begin(), words.begin() + 4}) == "add a follower of") {
     const bool elsewhere = words.size() == 8 && words[5] == "at" && words[6] == "port";

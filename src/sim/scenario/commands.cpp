@@ -35,6 +35,7 @@ std::span<const Actor::Verb> Actor::verbs() {
       {{"slew <node> <rate>",
         "until it ends the clocks of its kernel, and so its timers, run at another rate than that of leases"},
        &Actor::slew},
+      {{"region east|west <node>...", "sets their swim.region"}, &Actor::set_region},
       {{"add <new name>", "a fresh node that knows nobody"}, &Actor::add},
       {{"add a follower of <node> [at port <number>]",
         "a plain server elsewhere that is no member; its port is that of members"},
