@@ -6,7 +6,8 @@
 namespace vswim::provider {
 
 namespace {
-constexpr Duration forget_limit = seconds(5);  // a voter change of two rounds, with an election in between
+// This allows for a voter change of two rounds, with an election in between. Core waits for 5 s.
+constexpr Duration forget_limit = milliseconds(4'800);
 constexpr Duration forget_retry = milliseconds(500);
 constexpr Duration reset_limit = seconds(2);  // gracefully if that works in 2 s, else locally
 }  // namespace
@@ -91,11 +92,20 @@ void Provider::State::tick_forgets(Instant now) {
       const auto view = swim->find(forget->victim);
       const bool dead = !view || health_of(now, *view) == contract::Health::fail;
       on_drop_answer(now, forget->request, dead ? contract::Outcome::ok : contract::Outcome::failed,
-                     "its shard has no majority to let that node go");
+                     "its shard has no majority to let that node go; restore the shard first, or try again "
+                     "when CLUSTER NODES shows the node as failed");
     } else if (now >= forget->next_try) {
       ask_to_drop(now, *forget);
     }
   }
+}
+
+swim::MemberUpdate tombstone_of(const wire::Header& sender) {
+  swim::MemberUpdate tombstone;
+  tombstone.id = sender.sender;
+  tombstone.life = sender.life;
+  tombstone.status = swim::Status::forgotten;
+  return tombstone;
 }
 
 // The reply includes this node's own record, because the sender may have lost its members.
@@ -106,11 +116,7 @@ void Provider::State::tell_forgotten(const Address& peer, const wire::Packet& pa
   // Two nodes that have forgotten each other would otherwise reply to each other forever.
   if (packet.swim && std::ranges::any_of(packet.swim->updates, is_own_tombstone)) return;
   auto reply = blank_packet(peer);
-  swim::MemberUpdate tombstone;
-  tombstone.id = packet.header.sender;
-  tombstone.life = packet.header.life;
-  tombstone.status = swim::Status::forgotten;
-  reply.swim = wire::SwimPart{swim::Rumours{}, {swim->self(), tombstone}};
+  reply.swim = wire::SwimPart{swim::Rumours{}, {swim->self(), tombstone_of(packet.header)}};
   transmit(peer, std::move(reply));
 }
 
@@ -177,6 +183,7 @@ void Provider::State::advance_reset(Instant now) {
     seat_requests.clear();
     forgets.clear();
     if (reset->new_node_id) record.node = rng.id<NodeId>();
+    if (reset->new_node_id) forgotten_by = {};
     record.cluster = rng.id<ClusterId>();
     record.generation = record.generation.next();
     record.join = record.join.next();
@@ -207,6 +214,7 @@ void Provider::State::become_alone(Instant now) {
   if (reset) return;
   note(NoteLevel::warning,
        "the cluster has forgotten this node: it is alone now and keeps its keys until CLUSTER RESET");
+  forgotten_by = {record.cluster, now};
   record.cluster = rng.id<ClusterId>();
   record.join = record.join.next();
   save_node_record();

@@ -15,6 +15,7 @@ constexpr std::int64_t join_round_trips = 10, answer_round_trips = 6;
 constexpr Duration ask_interval = milliseconds(400);  // next endpoint, or the same again
 constexpr Duration retry_busy = milliseconds(100);    // the other side was joining too
 constexpr Duration no_switch = seconds(2);            // an accepted joiner may take this long to arrive
+constexpr Duration tombstone_delay = seconds(60);     // Every member has heard of a FORGET by then.
 constexpr std::uint64_t invited_ticket = std::uint64_t{1}
                                          << 63;  // tickets of joins that no command of ours began
 // Each one told greets back and is answered; the others hear the rumour, or a thousand that join one after
@@ -212,6 +213,11 @@ void Provider::State::on_join_answer(Instant now, const wire::Packet& packet,
     }
     return;
   }
+  // A member that lacks this node's tombstone may be on a side that is about to be forgotten too (strangers.cpp).
+  if (answer.cluster == forgotten_by.cluster && now < forgotten_by.at + tombstone_delay &&
+      answer.join_min == JoinNumber{} && VSWIM_RULE(forgotten_rejoins_informed))
+    return end_join(
+        false, "that node has not heard yet that this one was forgotten: try again, or meet another node");
   if (!join->datagrams_pass && answer.checks_paths) {  // asked again, with the answer, until one passes
     join->ask_again = std::min(join->deadline, now + ask_interval);
     return;

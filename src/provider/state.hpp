@@ -140,6 +140,8 @@ struct StandIn {
 
 const wire::Died* death_in(const wire::Packet& packet);  // null: its sender lives
 
+swim::MemberUpdate tombstone_of(const wire::Header& sender);
+
 // What ProviderStatus' fields are made of: Core is told them again when any of this differs.
 struct ShownStatus {
   std::optional<NodeId> leader;
@@ -215,6 +217,10 @@ struct Provider::State {
                               // alone
   NodeId accepted_joiner;
   std::optional<Address> refused_inviter;
+  struct {
+    ClusterId cluster;
+    Instant at = Instant::long_ago();
+  } forgotten_by;
   std::map<std::pair<NodeId, JoinNumber>, Stranger> unknown_senders;
 
   // view

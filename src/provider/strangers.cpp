@@ -43,6 +43,19 @@ bool is_from_forgotten_side(const swim::Swim& swim, const Members& theirs) {
   return has_missed_a_move;
 }
 
+// If each side has forgotten the other, they are separate clusters, and this node must not believe the stranger's tombstone for it.
+bool is_forgetting_mutual(const swim::Swim& swim, const Members& theirs) {
+  const auto is_own_tombstone = [&](const swim::MemberUpdate& member) {
+    return member.id == swim.self().id && member.status == swim::Status::forgotten &&
+           member.life.join >= swim.self().life.join;
+  };
+  const auto is_forgotten_only_here = [&](const swim::MemberUpdate& member) {
+    return member.status != swim::Status::forgotten && swim.is_forgotten(member.id, member.life.join);
+  };
+  return std::ranges::any_of(theirs, is_own_tombstone) &&
+         std::ranges::any_of(theirs, is_forgotten_only_here) && VSWIM_RULE(forgotten_by_each_other);
+}
+
 }  // namespace
 
 bool Provider::State::admits_sender(Instant now, const Address& peer, const wire::Packet& packet) {
@@ -53,7 +66,8 @@ bool Provider::State::admits_sender(Instant now, const Address& peer, const wire
   if (unknown_senders.size() >= most_strangers) unknown_senders.clear();
   auto& stranger = unknown_senders[{sender, packet.header.life.join}];
   if (stranger.refused_at) {
-    if (now >= *stranger.refused_at + time_to_vouch) tell_forgotten(peer, packet);
+    const auto tombstone = tombstone_of(packet.header);
+    if (now >= *stranger.refused_at + time_to_vouch) swim->merge(now, {&tombstone, 1}, false);
     return false;
   }
   const Members* members = members_in(packet);
@@ -64,7 +78,7 @@ bool Provider::State::admits_sender(Instant now, const Address& peer, const wire
     }
     return false;
   }
-  if (is_from_forgotten_side(*swim, *members)) {
+  if (is_from_forgotten_side(*swim, *members) || is_forgetting_mutual(*swim, *members)) {
     stranger.refused_at = now;
     note(NoteLevel::warning,
          "node " + sender.hex() + " at " + peer.text() +
