@@ -124,7 +124,7 @@ void Turns::reset_shard(const contract::Reset& reset) {
 
 void Turns::on(const contract::Reset& reset) {
   const bool is_shard = reset.which == contract::Namespace::shard;
-  const bool must_stop = reset.is_forgotten && parts.changes.forgotten.could_serve();
+  const SlotSet barred = reset.is_forgotten ? parts.changes.forgotten.slots_of_shard() : SlotSet{};
   if (is_shard) reset_shard(reset);
   node.view.reset(reset.which);
   node.view.set_identity(reset.self, reset.own_shard);
@@ -133,7 +133,7 @@ void Turns::on(const contract::Reset& reset) {
   node.lineage = {};
   parts.gossip.reset();
   parts.policy.keep_enabled(false);
-  if (must_stop) parts.changes.forgotten.on_forgotten();
+  if (barred.any()) parts.changes.forgotten.on_forgotten(barred);
   parts.changes.substitution.on_new_cluster();
   parts.disputes.on_joined();
   parts.shared.reconciler.catch_up();
@@ -160,14 +160,15 @@ void Turns::on_event(const contract::Event& event) {
   const auto on_heartbeat = [&](const contract::Heartbeat& heartbeat) {
     if (!parts.changes.kinship.winner()) parts.rights.on_heartbeat(heartbeat);
   };
-  std::visit(Overloaded{on_heartbeat,
-                        [&](const contract::ClusterDown& down) { parts.rights.lose_lease(down.reason); },
-                        [&](const contract::JoinReview& review) {
-                          if (!parts.shared.refuses_join(review))
-                            parts.formation.newcomer.review_join(review);
-                        },
-                        [&](const auto& other) { on(other); }},
-             event);
+  std::visit(
+      Overloaded{on_heartbeat,
+                 [&](const contract::ClusterDown& down) { parts.rights.lose_lease(down.reason); },
+                 [&](const contract::JoinReview& review) {
+                   if (!parts.changes.forgotten.refuses_join(review) && !parts.shared.refuses_join(review))
+                     parts.formation.newcomer.review_join(review);
+                 },
+                 [&](const auto& other) { on(other); }},
+      event);
 }
 
 }  // namespace vswim::core

@@ -36,6 +36,7 @@ bool Router::update_flags() {
   set(table.awaits_configuration, parts_.shared.reconciler.holds_clients());
   table.awaits_configuration_from = parts_.shared.reconciler.holds_clients_from();
   set(table.lacks_data, local_.lacks_data() && !engine_.loading);
+  set(table.is_forgotten, changes.forgotten.is_barred());
   set(table.writes_held,
       VSWIM_RULE(hold_writes) && (changes.hand_over.holds_writes() || local_.holds_writes_to_stop()));
   set(table.hands_over, changes.initiator.is_commanded());

@@ -1,26 +1,53 @@
 #include "core/failover/forgotten_node.hpp"
 
+#include "core/node/slot_batch.hpp"
+
 namespace vswim::core {
 
 namespace {
 
-// The register names the shard, so it does not apply after a TAKEOVER.
+// The register lists the shard's slots. Its key names the shard, so it does not apply after a TAKEOVER.
 std::string forgotten_key(const ShardId& shard) { return "forgotten:" + shard.hex(); }
+
+bool knows_shard(const contract::JoinReview& review, const ShardId& shard) {
+  const auto prefix = "shard:" + shard.hex() + ":";
+  return std::ranges::count(review.members, shard, &contract::Member::shard) > 0 ||
+         std::ranges::any_of(review.registers, [&](const auto& one) { return one.key.starts_with(prefix); });
+}
 
 }  // namespace
 
-bool ForgottenNode::could_serve() const {
-  const bool has_slots = log_.slots().owns_any() || local_.slots_of(local_.shard()).any();
-  return has_slots && (local_.only_member() || view_.primary_of(local_.shard()) == local_.self());
+SlotSet ForgottenNode::slots_of_shard() const {
+  const SlotSet slots = log_.slots().owned() | local_.slots_of(local_.shard());
+  // The gossip that a restarted node has saved may be older than the first claims of its shard.
+  const auto* founding = local_.lineage.founding(local_.shard());
+  return slots.none() && !log_.primaryship() && founding != nullptr ? founding->slots : slots;
 }
 
-void ForgottenNode::on_forgotten() {
-  operations_.save_gossip({local_.gossip_write(forgotten_key(local_.shard()), local_.self().hex())});
+void ForgottenNode::on_forgotten(const SlotSet& slots) {
+  operations_.save_gossip(
+      {local_.gossip_write(forgotten_key(local_.shard()), slots_text(slots, slot_count))});
 }
 
-bool ForgottenNode::is_barred() const {
-  return view_.members().size() == 1 && view_.global().value(forgotten_key(local_.shard())) != nullptr &&
-         VSWIM_RULE(forgotten_node);
+const std::string* ForgottenNode::barred_slots() const {
+  const bool is_alone = view_.members().size() == 1 && VSWIM_RULE(forgotten_node);
+  return is_alone ? view_.global().value(forgotten_key(local_.shard())) : nullptr;
+}
+
+// A cluster that has never heard of this shard has not outranked its claims. So the shard would take the slots as soon as enough of
+// its servers had joined to form a quorum. Until then, none of them can read the log and notice the conflict there.
+bool ForgottenNode::refuses_join(const contract::JoinReview& review) {
+  const auto* slots = barred_slots();
+  if (slots == nullptr || knows_shard(review, local_.shard()) || !VSWIM_RULE(forgotten_shard_stays_out))
+    return false;
+  const auto disputed =
+      parse_slot_list(*slots).value_or(SlotSet{}) & slots_claimed_by_others(review, local_.shard());
+  if (disputed.none()) return false;
+  out_.operate(contract::JoinVerdict{
+      review.ticket, false,
+      "the shard of the forgotten server would take slots " + slots_text(disputed) +
+          " from that cluster: nothing was changed; start the server with an empty folder first"});
+  return true;
 }
 
 void ForgottenNode::step() {

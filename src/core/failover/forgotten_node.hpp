@@ -1,5 +1,6 @@
-// Keeps a node from serving its slots after the cluster has forgotten it. The cluster may have given them to others, and a node that
-// is the only voter of its shard would still get leases. The node keeps its keys and its log, so CLUSTER MEET brings both back.
+// Keeps a node from serving its shard's slots after the cluster has forgotten it. The cluster may have given them to others, and a
+// node that is the only voter of its shard would still get leases. The node keeps its keys and its log, so CLUSTER MEET brings both
+// back, unless its shard would then take slots from another one.
 #pragma once
 
 #include "core/services/rights.hpp"
@@ -10,13 +11,16 @@ class ForgottenNode : Component {
  public:
   ForgottenNode(Services& services, Rights& rights) : Component(services), rights_(rights) {}
 
-  bool could_serve() const;  // This has to be asked before the view of the cluster is reset.
-  void on_forgotten();
+  SlotSet slots_of_shard() const;  // This has to be asked before the view of the cluster is reset.
+  void on_forgotten(const SlotSet& slots);
   void step();
   void tick();
-  bool is_barred() const;
+  bool is_barred() const { return barred_slots() != nullptr; }
+  bool refuses_join(const contract::JoinReview& review);
 
  private:
+  const std::string* barred_slots() const;
+
   Rights& rights_;
 };
 

@@ -89,6 +89,7 @@ struct RoutingTable {
   bool primary_here = false;     // this node holds the settled right of primaryship
   bool replica_here = false;     // this node follows its shard's primary
   bool lacks_data = false;       // This replica has not received its shard's data yet.
+  bool is_forgotten = false;     // The cluster has forgotten this node, so its data is no longer updated.
   bool named_elsewhere = false;  // the shard's log names another node primary, followed already or not
   bool handed_over =
       false;  // shutting down, and the log names another primary already: everything is redirected

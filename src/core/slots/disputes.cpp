@@ -1,5 +1,7 @@
 #include "core/slots/disputes.hpp"
 
+#include "core/node/slot_batch.hpp"
+
 namespace vswim::core {
 
 namespace {
@@ -18,21 +20,6 @@ std::map<ShardId, SlotSet> outranked(const LocalNode& local) {
     }
   }
   return found;
-}
-
-SlotSet slots_claimed_by_others(const contract::JoinReview& review, const ShardId& own) {
-  std::set<ShardId> present;
-  for (const auto& member : review.members) present.insert(member.shard);
-  SlotSet slots;
-  for (const auto& reg : review.registers) {
-    const auto key = parse_key(reg.key);
-    const auto* of = key ? std::get_if<ShardSlotsKey>(&*key) : nullptr;
-    if (of == nullptr || !reg.value || of->shard == own || !present.contains(of->shard)) continue;
-    for (const auto& claimed :
-         parse_claimed(bucket_range(of->bucket), *reg.value).value_or(std::vector<ClaimedRange>{}))
-      add_range(slots, claimed.range);
-  }
-  return slots;
 }
 
 bool is_handed_over(const SlotEntry& entry) { return entry.state == SlotState::handed_over; }

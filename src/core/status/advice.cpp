@@ -241,9 +241,13 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
 }
 
 std::string remedy_of_forgotten(const Cluster& cluster) {
-  return "the cluster has forgotten this server, so use the remaining servers; to reuse it without its data, "
-         "start it with an empty folder; only if no other server has taken its place: " +
-         at(contact(cluster), cluster_command(cluster, "MEET <host> <port>"));
+  const Node& node = contact(cluster);
+  const std::string reuse =
+      "the cluster has forgotten this server, so use the remaining servers; to reuse it";
+  if (node.facts && node.facts->keys == 0) return reuse + ": " + at(node, cluster_command(cluster, "RESET"));
+  return reuse +
+         " without its data, start it with an empty folder; only if no other server has taken its place: " +
+         at(node, cluster_command(cluster, "MEET <host> <port>"));
 }
 
 constexpr const char* vote_moves =
