@@ -241,6 +241,22 @@ def test_a_forgotten_server_that_was_promoted_alone_does_not_serve(is_set):
         wait_until(lambda: cluster.east.primary().call("SET", "key", "east"), "a write in east", LIMIT_S)
 
 
+def test_a_forgotten_replica_of_a_set_refuses_reads():
+    with TwoRegions(2, 1).form_set() as data_set:
+        data_set.wait_homes(data_set.east)
+        replica, promoted = data_set.east.replica(), data_set.west[0]
+        wait_until(lambda: data_set.east.primary().call("SET", "key", "east"), "a write")
+        wait_until(lambda: replica.call("GET", "key"), "the write is replicated")
+        data_set.cut()
+        move(promoted, *PROMOTE)
+        wait_until(lambda: promoted.call("SET", "key", "west"), "a write in west", LIMIT_S)
+        for node in [server.call("SWIM.CLUSTER", "MYID") for server in data_set.east]:
+            wait_until(lambda: ask_patiently(promoted, "SWIM.CLUSTER", "FORGET", node) == "OK", "FORGET is accepted", LIMIT_S)
+        data_set.restore()
+        wait_until(lambda: "has forgotten this node" in replica.log(), "the replica learns of it", LIMIT_S)
+        wait_until(lambda: replica.ask("GET", "key") != "east", "the old value is no longer served", LIMIT_S)
+
+
 def test_a_copy_from_before_a_promotion_does_not_replace_a_newer_one():
     with TwoRegions(1, 2).assemble() as cluster:
         (home,), west = cluster.east, cluster.west
@@ -394,6 +410,31 @@ def test_a_server_that_was_added_to_a_forgotten_region_does_not_bring_its_promot
             wait_until(lambda: "has forgotten this node" in added.log(), "the added server learns of it", LIMIT_S)
         equal(home.call("GET", "key"), "east", "the key")
         equal(list(home.nodes()), [nodes[home]], "the members of east")
+
+
+def test_the_status_says_how_to_keep_the_writes_of_a_region_when_a_third_one_brings_a_promotion():
+    with TwoRegions(1, 2, {"appendonly": "yes", "appendfsync": "always"}) as cluster:
+        home, promoted, third = cluster
+        third.config["swim.region"] = "north"
+        cluster.assemble().wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "key", "first"), "a write")
+        cluster.wait_replicated()
+        nodes = [promoted.id(), third.id()]
+        home.lose()
+        move(promoted, *PROMOTE)
+        wait_until(lambda: follows(third, promoted), "north follows west", LIMIT_S)
+        promoted.lose()
+        cluster.cut()
+        home.start()
+        wait_until(lambda: home.call("SET", "key", "east"), "a write in east", LIMIT_S)
+        cluster.restore()
+        wait_for_status(home, "DOWN", "to keep them and discard the data of the new shards instead")
+        third.lose()
+        for node in nodes:
+            wait_until(lambda: ask_patiently(home, "CLUSTER", "FORGET", node) == "OK", "FORGET is accepted", LIMIT_S)
+        wait_for_status(home, f"{home.port} CLUSTER FAILOVER TAKEOVER")
+        home.call("CLUSTER", "FAILOVER", "TAKEOVER")
+        equal(wait_until(lambda: home.call("GET", "key"), "east serves again", LIMIT_S), "east", "the key")
 
 
 def test_each_shard_gets_a_copy_in_a_region_that_had_moved_its_slots_while_it_was_cut_off():

@@ -315,8 +315,9 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
       if (is_left_out && node.facts && node.facts->keys > 0 && c.local.settings.follow.empty())
         cluster.warnings.push_back(
             node.address +
-            " serves nothing, because it has keys that are not the set's; it becomes "
-            "a replica if you delete them with FLUSHALL, or if you start it with an empty folder");
+            " serves nothing, because it has keys that are not the set's; it becomes a replica if you " +
+            (node.facts->lease_ms > 0 && members.size() == 1 ? "delete them with FLUSHALL, or if you " : "") +
+            "start it with an empty folder");
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });
@@ -332,6 +333,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : shared_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
+  for (auto& warning : replaced_data_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : lost_successor_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : region_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   if (c.policy.rebalances() && has_lost_servers_of_a_shard(cluster, c.local.settings.replicas))

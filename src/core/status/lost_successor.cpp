@@ -27,6 +27,25 @@ std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, cons
          "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
 }
 
+std::vector<std::string> replaced_data_warnings(const Cluster& cluster) {
+  std::vector<std::string> replaced, successors;
+  for (const auto& shard : cluster.shards) {
+    const Shard* successor = shard.is_replaced && shard.successor ? cluster.find(*shard.successor) : nullptr;
+    const Node* survivor = best_survivor(shard, true);
+    if (successor == nullptr || survivor == nullptr || survivor->facts->keys == 0) continue;
+    // A successor that has just been created is about to serve.
+    if (successor->slots.none() || (successor->primary() != nullptr && successor->primary()->facts)) continue;
+    replaced.push_back(survivor->address);
+    for (const auto& node : successor->nodes) successors.push_back(node.address);
+  }
+  if (replaced.empty()) return {};
+  return {"a takeover has replaced the shards of " + some_of(replaced) +
+          ", and any writes that those have accepted since are discarded when the new shards serve again; to "
+          "keep them and discard "
+          "the data of the new shards instead, stop " +
+          some_of(successors) + ", remove them with CLUSTER FORGET, and look again"};
+}
+
 std::vector<std::string> lost_successor_warnings(const Cluster& cluster) {
   std::vector<std::string> waiting;
   for (const auto& shard : cluster.shards) {

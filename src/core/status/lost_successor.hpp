@@ -10,6 +10,8 @@ namespace vswim::core::status {
 Shard servers_awaiting(const Cluster& cluster, const ShardId& successor);
 // `down` is either the lost successor or a shard that waits for it.
 std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down);
+// Names the servers that have returned to a takeover whose primary is down. A user may still choose their data.
+std::vector<std::string> replaced_data_warnings(const Cluster& cluster);
 // Names the servers whose successor has vanished, if all slots belong to other shards.
 std::vector<std::string> lost_successor_warnings(const Cluster& cluster);
 

@@ -58,8 +58,10 @@ std::string unseen_promotion(const Cluster& cluster, const RegionMove& move) {
   };
   if (!move.may_take_over || std::ranges::none_of(cluster.shards, has_lost_replica)) return "";
   return "If you had promoted region " + move.from +
-         " before it was lost, run CLUSTER FORGET here for each of its servers. "
-         "Otherwise they take over when they return, and the writes made here are discarded.\n";
+         " before it was lost, run CLUSTER FORGET here for each server that cannot be reached, in any "
+         "region. "
+         "Otherwise the promotion takes effect when one of them returns, and the writes made here are "
+         "discarded.\n";
 }
 
 // A substitute would give way when the lost region returns. These writes turn it into a takeover, which does not.

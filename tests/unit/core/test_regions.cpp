@@ -218,6 +218,17 @@ TEST_CASE("servers without a successor are offered for reuse only if their slots
   CHECK(lost_successor_warnings(lost.status).size() == 1);
 }
 
+TEST_CASE(
+    "servers that have returned to a takeover are told how to keep their writes while its primary is down") {
+  LostEast lost;
+  Shard &old = lost.status.shards[0], &successor = lost.status.shards[1];
+  old.successor = successor.id;
+  old.is_replaced = true;
+  CHECK(replaced_data_warnings(lost.status).size() == 1);
+  successor.has_primary = true;
+  CHECK(replaced_data_warnings(lost.status).empty());
+}
+
 TEST_CASE("a server that is cut off names the stopped copy of a shard that was not promoted") {
   LostEast lost;
   lost.status.shards[0].home = "west";
