@@ -172,6 +172,12 @@ bool Restart::would_wipe(const ServerAddress& server) const {
   if (!is_still_empty(local_) || !VSWIM_RULE(wipe)) return false;
   auto suspects = members_at(local_, server, false);
   if (suspects.empty()) suspects = local_.shard_members();  // It may have announced any address.
+  // A server may have joined from a replaced shard before gossip has told this node of its move.
+  if (members_at(local_, server, true).empty() && VSWIM_RULE(wipe_of_joining_server)) {
+    for (const auto& [id, member] : view_.members()) {
+      if (local_.lineage.descends_from(local_.shard(), member.shard)) suspects.push_back(id);
+    }
+  }
   return std::ranges::any_of(
       suspects, [&](const NodeId& node) { return node != local_.self() && !is_known_empty(node); });
 }
