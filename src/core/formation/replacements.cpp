@@ -1,5 +1,6 @@
 #include "core/formation/replacements.hpp"
 
+#include "core/failover/kinship.hpp"
 #include "core/node/peers.hpp"
 #include "core/placement/picture.hpp"
 
@@ -30,12 +31,13 @@ std::string Replacements::why_gone_for_good(const NodeId& node) const {
   if (local_.is_draining(node) && local_.slots_of(shard).none() && members.size() == 1)
     return now_ >= failed_since_.at(node) + usual_delay ? " was drained, and has ended" : "";
   // If no member of its shard is left, that may have given its slots away, and its servers may come back as they were. If they
-  // were forgotten, they would begin anew, and a majority of them could form a second cluster.
+  // were forgotten, they would begin anew, and a majority of them could form a second cluster. That does not
+  // apply if a takeover has replaced the shard.
   const auto is_healthy = [&](const NodeId& one) {
     return view_.member(one)->health == contract::Health::ok;
   };
   if (!policy_.may_begin_anew() && !local_.says(node, &NodeInfo::arbiter) &&
-      std::ranges::none_of(members, is_healthy))
+      std::ranges::none_of(members, is_healthy) && !successor_of(local_, shard))
     return "";
   // If servers are replaced faster than the usual delay, none lives long enough to forget another, and the shard would fill up.
   const auto failed = std::ranges::count_if(members, [&](const NodeId& one) { return !view_.is_alive(one); });
