@@ -92,8 +92,8 @@ void Provider::State::tick_forgets(Instant now) {
       const auto view = swim->find(forget->victim);
       const bool dead = !view || health_of(now, *view) == contract::Health::fail;
       on_drop_answer(now, forget->request, dead ? contract::Outcome::ok : contract::Outcome::failed,
-                     "its shard has no majority to let that node go; restore the shard first, or try again "
-                     "when CLUSTER NODES shows the node as failed");
+                     "its shard has no majority to let that node go; first restore the shard, if necessary "
+                     "with SWIM.REGION PROMOTE or CLUSTER FAILOVER TAKEOVER");
     } else if (now >= forget->next_try) {
       ask_to_drop(now, *forget);
     }

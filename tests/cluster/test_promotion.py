@@ -437,6 +437,52 @@ def test_the_status_says_how_to_keep_the_writes_of_a_region_when_a_third_one_bri
         equal(wait_until(lambda: home.call("GET", "key"), "east serves again", LIMIT_S), "east", "the key")
 
 
+def test_the_old_ids_of_a_region_that_is_rebuilt_at_its_addresses_are_forgotten():
+    with TwoRegions(2, 1).form(shards=1) as cluster:
+        wait_until(lambda: cluster.west[0].call("CLUSTER", "NODES").count("slave") == 2, "the cluster forms", LIMIT_S)
+        move(cluster.east[0], "SWITCHOVER")
+        cluster.wait_homes(cluster.east)
+        promoted = cluster.west[0]
+        for server in cluster.east:
+            server.lose()
+        move(promoted, *PROMOTE, "FORCE")
+        wait_until(lambda: promoted.call("SET", "key", "west"), "a write in west", LIMIT_S)
+        for server in cluster.east:
+            for path in server.folder.glob("nodes.conf*"):
+                path.unlink()
+            (server.folder / "dump.rdb").unlink(missing_ok=True)
+        cluster.east.start()
+        wait_until(lambda: set(promoted.nodes()) == {server.id() for server in cluster}, "only new ids are left", 2 * LIMIT_S)
+
+
+def test_a_region_that_may_have_missed_a_promotion_is_warned():
+    with TwoRegions(2, 2) as cluster:
+        east, west = cluster.east, cluster.west
+        cluster.assemble([east[0], west[0]], [west[1], east[1]]).wait_homes(east, west)
+        cluster.cut()
+        check("If you had promoted region west" in move(east[0], "PROMOTE", "FROM", "west"), "PROMOTE gives no warning")
+        wait_until(lambda: len(east.primaries()) == 2, "the promotion is complete", LIMIT_S)
+        check("the failback has not happened" in move(east[0], "SWITCHOVER"), "SWITCHOVER gives no warning")
+
+
+def test_the_status_names_a_returned_server_that_is_unused_because_of_its_keys():
+    with TwoRegions(1, 1).form(shards=1) as cluster:
+        home, promoted = cluster
+        wait_until(lambda: "slave" in promoted.call("CLUSTER", "NODES"), "the cluster forms", LIMIT_S)
+        move(home, "SWITCHOVER")
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "key", "east"), "a write")
+        cluster.wait_replicated()
+        node = home.id()
+        home.call("SAVE")
+        home.lose()
+        move(promoted, *PROMOTE)
+        wait_until(lambda: promoted.call("SET", "key", "west"), "a write in west", LIMIT_S)
+        wait_until(lambda: promoted.call("CLUSTER", "FORGET", node), "east is forgotten", LIMIT_S)
+        home.start()
+        wait_for_status(home, "start it with an empty folder")
+
+
 def test_each_shard_gets_a_copy_in_a_region_that_had_moved_its_slots_while_it_was_cut_off():
     with TwoRegions(2, 2) as cluster:
         (first, second), west = cluster.east, cluster.west

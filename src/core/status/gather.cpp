@@ -149,6 +149,22 @@ bool reports_being_primary(const Node& node) {
   return node.facts && (node.facts->waits_to_resume || (node.facts->serves && !node.region.empty()));
 }
 
+// A set, or a cluster that forms itself, uses a server only if that has no keys of its own.
+bool is_left_out(const Components& c, const Cluster& cluster, const Shard& shard, const Node& node) {
+  if (shard.slots.any() || shard.successor || !node.facts || node.facts->keys == 0 ||
+      !c.local.settings.follow.empty())
+    return false;
+  return cluster.policy.has_one_shard || (c.local.settings.shards != 0 && shard.nodes.size() == 1 &&
+                                          node.facts->moves.empty() && node.facts->arriving_slots.none());
+}
+
+std::string left_out_warning(const Cluster& cluster, const Shard& shard, const Node& node) {
+  const bool accepts_flush = node.facts->lease_ms > 0 && shard.nodes.size() == 1;
+  return node.address + " serves nothing, because it has keys that are not the " +
+         (cluster.policy.has_one_shard ? "set" : "cluster") + "'s; it becomes a replica if you " +
+         (accepts_flush ? "delete them with FLUSHALL, or if you " : "") + "start it with an empty folder";
+}
+
 void put_reported_primary_first(Shard& shard) {
   const auto primary = std::ranges::find_if(shard.nodes, reports_being_primary);
   if (primary == shard.nodes.end()) return;
@@ -310,14 +326,8 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
       node.arbiter = c.local.says(node.id, &NodeInfo::arbiter);
       if (node.arbiter && shard.slots.any())
         cluster.warnings.push_back(node.address + " " + std::string(arbiter_with_data));
-      const bool is_left_out =
-          cluster.policy.has_one_shard && has_slots && shard.slots.none() && !shard.successor;
-      if (is_left_out && node.facts && node.facts->keys > 0 && c.local.settings.follow.empty())
-        cluster.warnings.push_back(
-            node.address +
-            " serves nothing, because it has keys that are not the set's; it becomes a replica if you " +
-            (node.facts->lease_ms > 0 && members.size() == 1 ? "delete them with FLUSHALL, or if you " : "") +
-            "start it with an empty folder");
+      if (has_slots && is_left_out(c, cluster, shard, node))
+        cluster.warnings.push_back(left_out_warning(cluster, shard, node));
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });

@@ -2,6 +2,7 @@
 
 #include "core/status/advice.hpp"
 #include "core/status/module_warnings.hpp"
+#include "core/status/region_advice.hpp"
 #include "core/status/waiting.hpp"
 
 namespace vswim::core::status {
@@ -27,16 +28,25 @@ std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, cons
          "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
 }
 
+std::vector<std::string> servers_replaced_by(const Cluster& cluster, const ShardId& successor) {
+  std::vector<std::string> addresses;
+  for (const auto& shard : cluster.shards) {
+    const Node* survivor =
+        shard.is_replaced && shard.successor == successor ? best_survivor(shard, true) : nullptr;
+    if (survivor != nullptr && survivor->facts->keys > 0) addresses.push_back(survivor->address);
+  }
+  return addresses;
+}
+
 std::vector<std::string> replaced_data_warnings(const Cluster& cluster) {
   std::vector<std::string> replaced, successors;
   for (const auto& shard : cluster.shards) {
-    const Shard* successor = shard.is_replaced && shard.successor ? cluster.find(*shard.successor) : nullptr;
-    const Node* survivor = best_survivor(shard, true);
-    if (successor == nullptr || survivor == nullptr || survivor->facts->keys == 0) continue;
-    // A successor that has just been created is about to serve.
-    if (successor->slots.none() || (successor->primary() != nullptr && successor->primary()->facts)) continue;
-    replaced.push_back(survivor->address);
-    for (const auto& node : successor->nodes) successors.push_back(node.address);
+    // A successor without slots has just been created, and is about to serve.
+    if (shard.slots.none() || is_serving(shard)) continue;
+    const auto servers = servers_replaced_by(cluster, shard.id);
+    if (servers.empty()) continue;
+    replaced.insert(replaced.end(), servers.begin(), servers.end());
+    for (const auto& node : shard.nodes) successors.push_back(node.address);
   }
   if (replaced.empty()) return {};
   return {"a takeover has replaced the shards of " + some_of(replaced) +

@@ -173,7 +173,9 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
   }
   if (finding.cause != Cause::no_failover && finding.cause != Cause::no_witness) return std::nullopt;
   const char* missing =
-      finding.cause == Cause::no_failover ? "a replica that may take over" : "a third voter";
+      finding.cause == Cause::no_failover
+          ? "a replica that may take over (one without replica-priority 0 or cluster-replica-no-failover)"
+          : "a third voter";
   return Advice{shard_name(cluster, shard) + " would not survive the loss of its primary: its home region " +
                     shard.home + " lacks " + missing,
                 "start the servers of that region that are down, or add an empty one there" +

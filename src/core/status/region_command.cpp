@@ -52,15 +52,24 @@ std::string possible_loss(const RegionPlan& plan, const RegionMove& move, std::i
 
 // Servers that were down or cut off cannot know that they have been replaced.
 std::string unseen_promotion(const Cluster& cluster, const RegionMove& move) {
-  const auto is_lost = [&](const Node& node) { return node.region == move.from && !node.facts; };
-  const auto has_lost_replica = [&](const Shard& shard) {
-    return shard.slots.any() && !shard.is_replaced && std::ranges::any_of(shard.nodes, is_lost);
+  const auto is_elsewhere = [&](const Node& node) {
+    return move.from.empty() ? regions_differ(node.region, move.to) : node.region == move.from;
   };
-  if (!move.may_take_over || std::ranges::none_of(cluster.shards, has_lost_replica)) return "";
+  const auto is_out_of_touch = [&](const Shard& shard) {
+    const auto answers = [&](const Node& node) { return is_elsewhere(node) && node.facts; };
+    return shard.slots.any() && !shard.is_replaced && shard.home == move.to &&
+           std::ranges::any_of(shard.nodes, is_elsewhere) && std::ranges::none_of(shard.nodes, answers);
+  };
+  if (std::ranges::none_of(cluster.shards, is_out_of_touch)) return "";
+  if (!move.may_take_over)
+    return "But some shards cannot reach their replicas in other regions. If you have promoted those "
+           "replicas, the failback has "
+           "not happened, and the writes made here will be discarded. Restore the link, and then repeat the "
+           "command.\n";
   return "If you had promoted region " + move.from +
          " before it was lost, run CLUSTER FORGET here for each server that cannot be reached, in any "
          "region. "
-         "Otherwise the promotion takes effect when one of them returns, and the writes made here are "
+         "Otherwise that promotion takes effect when one of them returns, and the writes made here are "
          "discarded.\n";
 }
 
@@ -182,7 +191,7 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
     return one.shard == local_.shard() && one.successor != local_.self();
   });
   if (plan.takes_over) {
-    result += possible_loss(plan, move, local_.unix_ms(requested_at));
+    result += possible_loss(plan, move, local_.unix_ms(requested_at)) + unseen_promotion(cluster, move);
   } else if (gets_new_primary) {
     result += "The switchover has begun. SWIM.REGION shows when it is complete.\n";
   }

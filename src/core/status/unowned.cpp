@@ -29,8 +29,13 @@ const Node& founder(const Cluster& cluster) {
 std::string remedy_of_none(const Cluster& cluster) {
   const auto& node = contact(cluster);
   const auto give = add_slots(founder(cluster), cluster.unowned());
+  const bool is_alone_with_keys = cluster.shards.size() == 1 && node.facts && node.facts->keys > 0;
   if (cluster.forms_with > 0)
-    return "the slots are assigned as soon as " + std::to_string(cluster.forms_with) +
+    return std::string(
+               is_alone_with_keys
+                   ? "if its cluster has forgotten this server, start it with an empty folder; otherwise "
+                   : "") +
+           "the slots are assigned as soon as " + std::to_string(cluster.forms_with) +
            " servers see each other: start those that are missing" +
            (cluster.silent().empty() ? "" : "; only if those are lost for good with their data: " + give);
   if (cluster.shards.size() > 1) return "assign them to a server: " + give;

@@ -4,6 +4,8 @@
 #include <tuple>
 
 #include "base/mutation.hpp"
+#include "core/status/lost_successor.hpp"
+#include "core/status/module_warnings.hpp"
 
 namespace vswim::core::status {
 
@@ -75,6 +77,7 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
   const auto& shard = *finding.shards.front();
   Waiting waiting;
   waiting.command = "CLUSTER FAILOVER FORCE";
+  waiting.replaced = servers_replaced_by(cluster, shard.id);
   std::vector<const Node*> nodes;
   bool awaits_somebody = false;  // also if `nodes` is empty, because forgotten servers still count
   switch (finding.cause) {
@@ -137,6 +140,8 @@ std::string cost_text(const Waiting& waiting) {
   const auto& facts = *waiting.survivor->facts;
   auto text = waiting.survivor->address + " continues with its " + std::to_string(facts.keys) +
               (facts.keys == 1 ? " key" : " keys") + ", at offset " + std::to_string(facts.offset) + ". ";
+  if (!waiting.replaced.empty())
+    text += "Writes that only the shard of " + some_of(waiting.replaced) + " has are lost. ";
   if (waiting.lost_bytes && std::ranges::all_of(waiting.awaited, &Awaited::only_votes))
     return text + "The missing servers hold no data";
   text += "Data that only the missing servers have is lost: ";

@@ -25,6 +25,8 @@ struct Waiting {  // points into the Cluster that it is about
   bool two_primaries = false;      // if they are only cut off
   // What one of them is known to have had beyond the survivor; none: that cannot be told.
   std::optional<std::uint64_t> lost_bytes;
+  std::vector<std::string>
+      replaced;  // These servers of a replaced shard lose their data when this one serves again.
 };
 
 // If versions do not decide, this is the primary unless that is empty, then a copy with a version, and then the highest offset.

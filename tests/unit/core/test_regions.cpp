@@ -219,13 +219,15 @@ TEST_CASE("servers without a successor are offered for reuse only if their slots
 }
 
 TEST_CASE(
-    "servers that have returned to a takeover are told how to keep their writes while its primary is down") {
+    "servers that have returned to a takeover are told how to keep their writes while it does not serve") {
   LostEast lost;
   Shard &old = lost.status.shards[0], &successor = lost.status.shards[1];
   old.successor = successor.id;
   old.is_replaced = true;
   CHECK(replaced_data_warnings(lost.status).size() == 1);
   successor.has_primary = true;
+  CHECK(replaced_data_warnings(lost.status).size() == 1);
+  lost.copy(1).serves = true;
   CHECK(replaced_data_warnings(lost.status).empty());
 }
 
