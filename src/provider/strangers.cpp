@@ -26,19 +26,29 @@ const Members* members_in(const wire::Packet& packet) {
   return whole != nullptr && whole->scope == contract::Scope::global ? &whole->members : nullptr;
 }
 
+// A reset replaces a node's epoch with a mark, so then only its shard shows that it has moved.
+bool has_moved(const swim::MemberUpdate& ours, const swim::MemberUpdate& theirs) {
+  if (ours.shard.is_nil() || theirs.shard.is_nil()) return false;
+  return theirs.shard_epoch > ours.shard_epoch ||
+         (theirs.shard_epoch == swim::reset_epoch && theirs.shard != ours.shard &&
+          VSWIM_RULE(forgotten_side_was_reset));
+}
+
 // A takeover moves its server to a new shard. The stranger comes from a forgotten side if it knows of moves that this node has
 // missed, and all the nodes that made them are forgotten here.
 bool is_from_forgotten_side(const swim::Swim& swim, const Members& theirs) {
-  std::map<NodeId, Epoch> known;
-  for (const auto& member : swim.snapshot()) {
-    if (!member.shard.is_nil()) known.emplace(member.id, member.shard_epoch);
-  }
+  std::map<NodeId, swim::MemberUpdate> known;
+  for (const auto& member : swim.snapshot()) known.emplace(member.id, member);
   bool has_missed_a_move = false;
   for (const auto& member : theirs) {
     const auto ours = known.find(member.id);
-    if (ours == known.end() || member.shard_epoch <= ours->second) continue;
-    if (!swim.is_forgotten(member.id, member.life.join)) return false;
-    has_missed_a_move = true;
+    if (ours == known.end() || !has_moved(ours->second, member)) continue;
+    if (ours->second.status != swim::Status::forgotten) return false;
+    // A node that has rejoined on this side is in a shard of its own, or in one that is known here.
+    const bool is_in_unknown_group = swim.in_shard(member.shard).empty() &&
+                                     std::ranges::count(theirs, member.shard, &swim::MemberUpdate::shard) > 1;
+    has_missed_a_move |= swim.is_forgotten(member.id, member.life.join) || is_in_unknown_group;
+    if (!VSWIM_RULE(forgotten_side_rejoined) && !swim.is_forgotten(member.id, member.life.join)) return false;
   }
   return has_missed_a_move;
 }
