@@ -84,7 +84,7 @@ void Paths::review_streams(Instant now, const swim::Swim& members, Review& revie
     }
     if (waits) return false;
     // Who has died is not heard any more, and who has started again is reached by now.
-    if (!trouble.named && trouble.failures > 1 && member->heard_at > trouble.tried_at) {
+    if (!trouble.named && trouble.failures > 1 && member->heard_at > trouble.failed_at) {
       trouble.named = review.changed = true;
       review.notes.push_back(
           {NoteLevel::warning,
