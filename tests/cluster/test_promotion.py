@@ -27,7 +27,7 @@ def test_a_promotion_is_repeated_after_the_promoted_server_has_died():
         node = promoted.id()
         survivor.stop()
         home.lose()
-        move(promoted, *PROMOTE)
+        move(promoted, *PROMOTE, "FORCE")
         wait_until(lambda: 0 in others[0].nodes()[node].slots(), "the promotion is known", LIMIT_S)
         promoted.lose()
         survivor.cont()

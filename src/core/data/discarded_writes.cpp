@@ -43,7 +43,8 @@ void DiscardedWrites::report_keys(const SlotSet& slots, std::uint64_t keys, cons
   event.keys = keys;
   event.slots = slots_text(slots, status::slot_ranges_max);
   event.cause = cause;
-  report(event, local_.shard());
+  // A shard that has lost its last slot is about to dissolve, and its registers with it.
+  report(event, (log_.slots().owned() & ~slots).any() ? local_.shard() : winner);
 }
 
 }  // namespace vswim::core

@@ -32,9 +32,27 @@ const Node* stopped_copy(const Cluster& cluster, const Shard& shard) {
   return copy == shard.nodes.end() ? nullptr : &*copy;
 }
 
+// Each of the shard's servers at home is silent, and a new server answers at its address.
+bool is_home_rebuilt(const Cluster& cluster, const Shard& shard) {
+  std::set<std::string> answering;
+  for (const auto& other : cluster.shards) {
+    if (other.slots.none() && other.nodes.front().facts) answering.insert(other.nodes.front().address);
+  }
+  const auto is_replaced = [&](const Node& node) { return !node.facts && answering.contains(node.address); };
+  return std::ranges::any_of(shard.nodes, is_replaced) &&
+         std::ranges::all_of(shard.nodes,
+                             [&](const Node& node) { return node.is_remote || is_replaced(node); });
+}
+
 std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& shard) {
   const Node* copy = best_remote_copy(shard);
-  if (copy == nullptr || shard.slots.none() || answers_from(cluster, shard.home)) return std::nullopt;
+  if (copy == nullptr || shard.slots.none()) return std::nullopt;
+  if (is_home_rebuilt(cluster, shard))
+    return Advice{shard_name(cluster, shard) +
+                      " is down: new servers have replaced those in its home region " + shard.home,
+                  "start them with their old folders; only if those are lost for good: " +
+                      at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
+  if (answers_from(cluster, shard.home)) return std::nullopt;
   const Node* stopped = stopped_copy(cluster, shard);
   const std::string preparation =
       stopped == nullptr ? ""

@@ -162,8 +162,11 @@ bool awaits_silent_successor(const Cluster& cluster, const Shard& shard) {
 
 std::string why_no_move(const Shard& shard, const RegionMove& move) {
   if (is_serving(shard)) return "has no replica in " + move.to + " that is in sync and could accept writes";
-  if (move.may_take_over) return "has no usable copy in " + move.to;
-  return "has no primary that answers and serves";
+  if (!move.may_take_over) return "has no primary that answers and serves";
+  const auto silent = std::ranges::find_if(
+      shard.nodes, [&](const Node& node) { return node.region == move.to && !node.facts; });
+  return "has no usable copy in " + move.to +
+         (silent == shard.nodes.end() ? "" : " (start " + silent->address + " if you can)");
 }
 
 // If a promoted server has died before the others could join it, they may be in several shards by now. They are planned as one

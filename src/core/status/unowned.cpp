@@ -29,13 +29,8 @@ const Node& founder(const Cluster& cluster) {
 std::string remedy_of_none(const Cluster& cluster) {
   const auto& node = contact(cluster);
   const auto give = add_slots(founder(cluster), cluster.unowned());
-  const bool is_alone_with_keys = cluster.shards.size() == 1 && node.facts && node.facts->keys > 0;
   if (cluster.forms_with > 0)
-    return std::string(
-               is_alone_with_keys
-                   ? "if its cluster has forgotten this server, start it with an empty folder; otherwise "
-                   : "") +
-           "the slots are assigned as soon as " + std::to_string(cluster.forms_with) +
+    return "the slots are assigned as soon as " + std::to_string(cluster.forms_with) +
            " servers see each other: start those that are missing" +
            (cluster.silent().empty() ? "" : "; only if those are lost for good with their data: " + give);
   if (cluster.shards.size() > 1) return "assign them to a server: " + give;
@@ -102,6 +97,12 @@ std::string remedy_of_unowned(const Cluster& cluster) {
     if (!shard.successor || cluster.find(*shard.successor) != nullptr) continue;
     if (auto remedy = remedy_of_lost_successor(cluster, shard)) return std::move(*remedy);
   }
+  // The only voter of a shard starts a new one when it learns that it has been forgotten.
+  const bool is_alone_with_keys =
+      cluster.shards.size() == 1 && contact(cluster).facts && contact(cluster).facts->keys > 0;
+  if (is_alone_with_keys && (cluster.forms_with > 0 || !cluster.set_waits.empty()))
+    return "if the other servers have forgotten this one, start it with an empty folder; otherwise: " +
+           way_to_assign(cluster);
   const bool may_be_replaced = cluster.policy.can_be_demoted && cluster.unowned().all() &&
                                std::ranges::any_of(cluster.shards, keeps_keys);
   return (may_be_replaced ? "if a standby has taken over, assign no slots here, and make this cluster follow "

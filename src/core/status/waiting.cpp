@@ -73,7 +73,7 @@ std::vector<const Node*> missing_voters(const Cluster& cluster, const Shard& sha
 }
 
 std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding) {
-  if (finding.level != Level::down || finding.shards.empty()) return std::nullopt;
+  if (finding.level != Level::down || finding.shards.empty() || cluster.is_forgotten) return std::nullopt;
   const auto& shard = *finding.shards.front();
   Waiting waiting;
   waiting.command = "CLUSTER FAILOVER FORCE";

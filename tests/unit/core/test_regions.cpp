@@ -231,6 +231,20 @@ TEST_CASE(
   CHECK(replaced_data_warnings(lost.status).empty());
 }
 
+TEST_CASE("a promotion is advised if new servers answer at the addresses of a shard's home") {
+  LostEast lost;
+  Shard &shard = lost.status.shards[0], &spare = lost.status.shards[1];
+  shard.nodes[0].is_remote = true;
+  shard.nodes[0].address = "10.0.0.2:6379";
+  Node& old = shard.nodes.emplace_back();
+  spare.slots.reset();
+  old.region = spare.nodes[0].region = "east";
+  old.address = spare.nodes[0].address = "10.0.0.1:6379";
+  const auto advice = region_advice(lost.status, {Level::down, Cause::no_majority, {&shard}, {}, {}});
+  REQUIRE(advice);
+  CHECK(advice->remedy.ends_with("-h 10.0.0.2 -p 6379 SWIM.REGION PROMOTE FROM east"));
+}
+
 TEST_CASE("a server that is cut off names the stopped copy of a shard that was not promoted") {
   LostEast lost;
   lost.status.shards[0].home = "west";
