@@ -233,3 +233,4 @@ class RegionActions:
                 for host, port, command in re.findall(r"move its home: valkey-cli -h (\S+) -p (\d+) (.+)", finding["remedy"]):
                     for server in self.named(f"{host}:{port}"):
                         self.request_move(server, *command.split())
+                        self.switchovers_end[server] = now() + SWITCHOVER_S
