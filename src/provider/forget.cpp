@@ -182,8 +182,10 @@ void Provider::State::advance_reset(Instant now) {
     ended_seats.clear();
     seat_requests.clear();
     forgets.clear();
-    if (reset->new_node_id) record.node = rng.id<NodeId>();
-    if (reset->new_node_id) forgotten_by = {};
+    if (reset->new_node_id) {
+      record.node = rng.id<NodeId>();
+      forgotten_by = {};
+    }
     record.cluster = rng.id<ClusterId>();
     record.generation = record.generation.next();
     record.join = record.join.next();

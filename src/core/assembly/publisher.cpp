@@ -70,7 +70,7 @@ void Publisher::step() {
   for (const auto& [key, value] : registers) local_.add_if_changed(batch, key, value);
   if (local_.primary_here || parts_.cutover.following.is_settled_without_slots()) add_changed_slots(batch);
   if (local_.primary_here) {
-    const auto slots = "shard:" + local_.shard().hex() + ":" + std::string(shard_slots_name);
+    const auto slots = shard_key(local_.shard(), shard_slots_name);
     const auto stays = [&](const std::string& key) {
       return key.starts_with(slots) || registers.contains(key);
     };

@@ -1,6 +1,6 @@
 #include "core/failover/forgotten_node.hpp"
 
-#include "core/node/slot_batch.hpp"
+#include "core/views/join_review.hpp"
 
 namespace vswim::core {
 
@@ -8,12 +8,6 @@ namespace {
 
 // The register lists the shard's slots. Its key names the shard, so it does not apply after a TAKEOVER.
 std::string forgotten_key(const ShardId& shard) { return "forgotten:" + shard.hex(); }
-
-bool knows_shard(const contract::JoinReview& review, const ShardId& shard) {
-  const auto prefix = "shard:" + shard.hex() + ":";
-  return std::ranges::count(review.members, shard, &contract::Member::shard) > 0 ||
-         std::ranges::any_of(review.registers, [&](const auto& one) { return one.key.starts_with(prefix); });
-}
 
 }  // namespace
 

@@ -100,8 +100,8 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   nodes.insert(peers.begin(), peers.end());
   nodes.insert(view_.may_be_leased().begin(), view_.may_be_leased().end());
   // Servers of a shard that this one has replaced are about to join it, and may have more than this server has loaded.
-  for (const auto& [id, member] : view_.members()) {
-    if (view_.is_alive(id) && local_.lineage.descends_from(local_.shard(), member.shard)) nodes.insert(id);
+  for (const auto& node : servers_of_ancestors(local_)) {
+    if (view_.is_alive(node)) nodes.insert(node);
   }
   // What a remote replica has responded still holds if the link fails.
   for (const auto& [node, response] : s_.responses) {
@@ -173,11 +173,8 @@ bool Restart::would_wipe(const ServerAddress& server) const {
   auto suspects = members_at(local_, server, false);
   if (suspects.empty()) suspects = local_.shard_members();  // It may have announced any address.
   // A server may have joined from a replaced shard before gossip has told this node of its move.
-  if (members_at(local_, server, true).empty() && VSWIM_RULE(wipe_of_joining_server)) {
-    for (const auto& [id, member] : view_.members()) {
-      if (local_.lineage.descends_from(local_.shard(), member.shard)) suspects.push_back(id);
-    }
-  }
+  if (members_at(local_, server, true).empty() && VSWIM_RULE(wipe_of_joining_server))
+    std::ranges::copy(servers_of_ancestors(local_), std::back_inserter(suspects));
   return std::ranges::any_of(
       suspects, [&](const NodeId& node) { return node != local_.self() && !is_known_empty(node); });
 }

@@ -81,6 +81,14 @@ std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Mem
   return gone.heard_at < since + rumour_delay ? there : std::nullopt;
 }
 
+std::vector<NodeId> servers_of_ancestors(const LocalNode& local) {
+  std::vector<NodeId> servers;
+  for (const auto& [id, member] : local.view.members()) {
+    if (local.lineage.descends_from(local.shard(), member.shard)) servers.push_back(id);
+  }
+  return servers;
+}
+
 bool peer_is_loading_files(const LocalNode& local) {
   const auto is_loading = [&](const NodeId& peer) { return local.says(peer, &NodeInfo::loads_files); };
   return VSWIM_RULE(loading_peers) && std::ranges::any_of(local.reachable_peers(), is_loading);

@@ -18,6 +18,8 @@ std::pair<bool, std::uint32_t> preference_of(const LocalNode& local, const NodeI
 std::optional<NodeId> best_successor(const LocalNode& local, std::vector<NodeId> replicas, bool by_user);
 // Returns the server that runs in the place of one that has lost its disk.
 std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Member& gone);
+// Returns the servers that are still in a shard in whose place this node's shard was founded.
+std::vector<NodeId> servers_of_ancestors(const LocalNode& local);
 // A server that is loading its files does not know yet what it has. A node that has only a file itself waits for it.
 bool peer_is_loading_files(const LocalNode& local);
 

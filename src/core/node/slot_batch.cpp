@@ -1,7 +1,5 @@
 #include "core/node/slot_batch.hpp"
 
-#include <set>
-
 namespace vswim::core {
 
 contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const EntryChange& change) {
@@ -36,21 +34,6 @@ SlotSet slots_where(const LocalNode& local, const SlotSet& among,
 
 SlotSet with_keys(const LocalNode& local, SlotSet slots) {
   for (const Slot slot : slot_list(slots)) slots[slot] = local.counts.keys[slot] != 0;
-  return slots;
-}
-
-SlotSet slots_claimed_by_others(const contract::JoinReview& review, const ShardId& own) {
-  std::set<ShardId> present;
-  for (const auto& member : review.members) present.insert(member.shard);
-  SlotSet slots;
-  for (const auto& reg : review.registers) {
-    const auto key = parse_key(reg.key);
-    const auto* of = key ? std::get_if<ShardSlotsKey>(&*key) : nullptr;
-    if (of == nullptr || !reg.value || of->shard == own || !present.contains(of->shard)) continue;
-    for (const auto& claimed :
-         parse_claimed(bucket_range(of->bucket), *reg.value).value_or(std::vector<ClaimedRange>{}))
-      add_range(slots, claimed.range);
-  }
   return slots;
 }
 

@@ -14,8 +14,6 @@ contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots, std::u
 SlotSet slots_where(const LocalNode& local, const SlotSet& among,
                     const std::function<bool(const SlotEntry&)>& is);
 SlotSet with_keys(const LocalNode& local, SlotSet slots);  // those among them that hold any here
-// The slots that shards other than `own` claim in the cluster that this node is about to join.
-SlotSet slots_claimed_by_others(const contract::JoinReview& review, const ShardId& own);
 std::vector<Slot> slot_list(const SlotSet& slots);
 
 }  // namespace vswim::core

@@ -1,6 +1,7 @@
-// Gives a replica to a primary that has slots and has lost all of its own, or lacks one in another region. Every replica computes the same plan
-// (replica_places.hpp), and knows whether it is the one to go. Both primaries have to consent first, each to one node at a time. So
-// a donor never keeps fewer replicas than the barrier, an orphan does not get two, and nobody joins a primary without a lease.
+// Gives a replica to a primary that has slots and has lost all of its own, or lacks one in another region. Every replica computes
+// the same plan (replica_places.hpp), and knows whether it is the one to go. Both primaries have to consent first, each to one node
+// at a time. So a donor never keeps fewer replicas than the barrier, an orphan does not get two, and nobody joins a primary without
+// a lease.
 #pragma once
 
 #include "core/failover/primary_changes.hpp"

@@ -5,9 +5,7 @@ namespace vswim::core {
 
 namespace {
 
-std::string published_enabled_key(const ShardId& shard) {
-  return "shard:" + shard.hex() + ":" + std::string(enabled_key);
-}
+std::string published_enabled_key(const ShardId& shard) { return shard_key(shard, enabled_key); }
 
 // Otherwise some keys are elsewhere, or will be soon, and no server can answer for all of them.
 bool one_shard_has_all(const LocalNode& local) {

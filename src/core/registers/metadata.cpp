@@ -95,13 +95,16 @@ std::optional<Key> parse_shard_key(const ShardId& shard, std::string_view rest) 
 
 }  // namespace
 
+std::string shard_key(const ShardId& shard, std::string_view name) {
+  return std::string(shard_prefix).append(shard.hex()).append(":").append(name);
+}
+
 std::string key_text(const Key& key) {
   return std::visit(Overloaded{[](const NodeInfoKey& k) { return "node:" + k.node.hex() + ":info"; },
-                               [](const ShardPrimaryKey& k) { return "shard:" + k.shard.hex() + ":primary"; },
-                               [](const ShardEpochKey& k) { return "shard:" + k.shard.hex() + ":epoch"; },
+                               [](const ShardPrimaryKey& k) { return shard_key(k.shard, "primary"); },
+                               [](const ShardEpochKey& k) { return shard_key(k.shard, "epoch"); },
                                [](const ShardSlotsKey& k) {
-                                 return "shard:" + k.shard.hex() + ":" + std::string(shard_slots_name) +
-                                        std::to_string(k.bucket);
+                                 return shard_key(k.shard, shard_slots_name) + std::to_string(k.bucket);
                                },
                                [](const NodeOffsetKey& k) { return "node:" + k.node.hex() + ":offset"; }},
                     key);

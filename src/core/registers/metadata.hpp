@@ -83,6 +83,9 @@ void add_claimed(std::vector<ClaimedRange>& ranges, const ClaimedRange& next);
 // The parts of ascending ranges that lie `within`.
 std::vector<ClaimedRange> claimed_in(const std::vector<ClaimedRange>& ranges, SlotRange within);
 
+// The key of a shard's register in the global gossip. Without a name, it is the prefix of all of them.
+std::string shard_key(const ShardId& shard, std::string_view name = "");
+
 struct OffsetRegister {
   std::uint64_t offset = 0;
   bool may_stand = false;

@@ -24,7 +24,7 @@ void OwnGossip::reply_when_published(CommandTicket client) {
 contract::Batch OwnGossip::deletions(const ShardId& shard,
                                      const std::function<bool(const std::string&)>& stays) const {
   contract::Batch batch;
-  const auto prefix = "shard:" + shard.hex() + ":";
+  const auto prefix = shard_key(shard);
   const auto& live = local_.view.global().live();
   for (auto it = live.lower_bound(prefix); it != live.end() && it->first.starts_with(prefix); ++it) {
     if (!stays(it->first)) batch.push_back({it->first, std::nullopt, it->second.revision});

@@ -7,7 +7,7 @@
 namespace vswim::core {
 
 // This register names the shard that a takeover has created in place of `shard`.
-inline std::string successor_key(const ShardId& shard) { return "shard:" + shard.hex() + ":heir"; }
+inline std::string successor_key(const ShardId& shard) { return shard_key(shard, "heir"); }
 
 class OwnGossip {
  public:

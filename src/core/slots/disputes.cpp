@@ -1,6 +1,7 @@
 #include "core/slots/disputes.hpp"
 
 #include "core/node/slot_batch.hpp"
+#include "core/views/join_review.hpp"
 
 namespace vswim::core {
 

@@ -155,15 +155,6 @@ std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding, co
          ", or accept writes with fewer replicas: " + at(primary, setting);
 }
 
-// Another server runs at its address: what was there does not come back.
-bool is_replaced(const Cluster& cluster, const Node& node) {
-  return std::ranges::any_of(cluster.shards, [&](const Shard& shard) {
-    return std::ranges::any_of(shard.nodes, [&](const Node& other) {
-      return &other != &node && other.facts && other.address == node.address;
-    });
-  });
-}
-
 std::string remedy_of_idle_primary(const Shard& shard) {
   auto others = replicas(shard, true);
   std::erase_if(others, [](const Node* node) { return node->facts->keys == 0; });
@@ -228,7 +219,7 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   if (finding.nodes.empty()) return "look at the logs of its servers";
   const auto* primary = shard.primary();
   const bool all_failed = finding.nodes.size() == shard.nodes.size();
-  const auto replaced = [&](const Node* node) { return is_replaced(cluster, *node); };
+  const auto replaced = [&](const Node* node) { return cluster.has_replacement(*node); };
   if (all_failed && std::ranges::all_of(finding.nodes, replaced)) {
     return std::string("they have lost their state files, and other servers run in their places") +
            (cluster.policy.has_one_shard ? ". After 30 s, the new servers form the set again"
@@ -265,7 +256,7 @@ std::string remedy_of_lost_replicas(const Cluster& cluster, const Shard& shard) 
   const bool only_home_helps =
       !shard.home.empty() && is_serving(shard) && shard.primary()->facts->confirming_replicas > 0;
   std::erase_if(lost, [&](const Node* node) {
-    return is_replaced(cluster, *node) || (only_home_helps && node->is_remote);
+    return cluster.has_replacement(*node) || (only_home_helps && node->is_remote);
   });
   return (lost.empty() ? "" : start_again(list(lost, " or ")) + ", or ") +
          (only_home_helps ? "in region " + shard.home + ", " : "") + add_replica(cluster, shard);

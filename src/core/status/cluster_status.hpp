@@ -69,6 +69,7 @@ struct Cluster {
   SlotSet unowned() const;
   std::vector<const Node*> silent() const;  // did not answer the one that was asked
   bool hears(const NodeId& id) const;       // it did
+  bool has_replacement(const Node& node) const;  // Another server answers in its place.
 };
 
 std::string status_text(const Cluster& cluster);

@@ -34,11 +34,7 @@ const Node* stopped_copy(const Cluster& cluster, const Shard& shard) {
 
 // Each of the shard's servers at home is silent, and a new server answers at its address.
 bool is_home_rebuilt(const Cluster& cluster, const Shard& shard) {
-  std::set<std::string> answering;
-  for (const auto& other : cluster.shards) {
-    if (other.slots.none() && other.nodes.front().facts) answering.insert(other.nodes.front().address);
-  }
-  const auto is_replaced = [&](const Node& node) { return !node.facts && answering.contains(node.address); };
+  const auto is_replaced = [&](const Node& node) { return !node.facts && cluster.has_replacement(node); };
   return std::ranges::any_of(shard.nodes, is_replaced) &&
          std::ranges::all_of(shard.nodes,
                              [&](const Node& node) { return node.is_remote || is_replaced(node); });
