@@ -188,7 +188,7 @@ void Provider::State::on_repair(Instant now, const Address& peer, const Answer& 
 void Provider::State::on_control(Instant now, const Address& peer, const wire::Packet& packet) {
   std::visit(Overloaded{
                  [&](const wire::JoinRequest& request) { on_join_request(now, peer, packet, request); },
-                 [&](const wire::JoinAnswer& answer) { on_join_answer(now, packet, answer); },
+                 [&](const wire::JoinAnswer& answer) { on_join_answer(now, peer, packet, answer); },
                  [&](const wire::JoinResult& result) { on_join_result(now, result); },
                  [&](const wire::PathCheck& check) { on_path_check(now, peer, check); },
                  [&](const wire::SnapshotRequest& request) { on_repair_request(now, peer, request); },

@@ -22,6 +22,8 @@ constexpr std::uint64_t invited_ticket = std::uint64_t{1}
 // another would each talk to all that came before.
 constexpr std::size_t told_at_once = 8;
 
+const char* const no_merge =
+    "that node is in another cluster of several nodes: two clusters cannot be merged";
 const char* const no_answer =
     "no answer from that address within 2 s: is the server running, loaded with this module, its cluster bus "
     "port "
@@ -71,6 +73,19 @@ std::vector<Address> Provider::State::strange_seeds() {
   }
   for (std::size_t i = 1; i < strangers.size(); ++i) std::swap(strangers[i], strangers[rng.below(i + 1)]);
   return strangers;
+}
+
+// A MEET between two clusters is only a mistake, but servers that have each other as seeds were meant to be one cluster.
+void Provider::State::note_foreign_peer(Instant now, const NodeId& node, const Address& peer) {
+  if (std::ranges::count(settings.seeds, peer) > 0) last_foreign_seed = {node, peer, now};
+}
+
+// Returns the address of a seed that was recently in another cluster, unless it has joined this one since.
+std::string Provider::State::foreign_seed(Instant now) const {
+  constexpr Duration remembered_for = seconds(30);
+  if (now > last_foreign_seed.at + remembered_for) return "";
+  const auto member = swim->find(last_foreign_seed.node);
+  return member && member->record.status == swim::Status::alive ? "" : last_foreign_seed.address.text();
 }
 
 void Provider::State::start_join(Instant now, const contract::JoinCluster& operation) {
@@ -147,8 +162,9 @@ void Provider::State::on_join_request(Instant now, const Address& peer, const wi
   // Who is alone comes to who has company, also when that one would leave it.
   const bool asker_stays = !request.alone || (alone() && request.members > 1);
   if (asker_stays && !alone()) {
-    answer.reason = "that node is in another cluster of several nodes: two clusters cannot be merged";
+    answer.reason = no_merge;
     refused_inviter = peer;
+    note_foreign_peer(now, packet.header.sender, peer);
   } else if (!asker_stays && alone() && own_seat() != nullptr &&
              own_seat()->configuration().voters.size() > 1) {
     // Forgotten servers that find each other would regain the quorum of a shard that may have been replaced.
@@ -192,7 +208,7 @@ void Provider::State::on_join_request(Instant now, const Address& peer, const wi
   send_control(peer, answer);
 }
 
-void Provider::State::on_join_answer(Instant now, const wire::Packet& packet,
+void Provider::State::on_join_answer(Instant now, const Address& peer, const wire::Packet& packet,
                                      const wire::JoinAnswer& answer) {
   if (!join || answer.request != join->request || join->answer || join->write != 0) return;
   join->streams_pass = true;
@@ -206,6 +222,7 @@ void Provider::State::on_join_answer(Instant now, const wire::Packet& packet,
     return;
   }
   if (!answer.accepted) {
+    if (answer.reason == no_merge) note_foreign_peer(now, packet.header.sender, peer);
     if (answer.reason == "busy") {
       join->ask_again = std::min(join->deadline, now + retry_busy);
     } else {

@@ -149,7 +149,7 @@ struct ShownStatus {
   bool majority = false;
   bool outlives_leader = false;
   std::size_t seats = 0;
-  std::string without_streams, without_datagrams;
+  std::string without_streams, without_datagrams, foreign_seed;
   friend bool operator==(const ShownStatus&, const ShownStatus&) = default;
 };
 
@@ -217,6 +217,11 @@ struct Provider::State {
                               // alone
   NodeId accepted_joiner;
   std::optional<Address> refused_inviter;
+  struct {
+    NodeId node;
+    Address address;
+    Instant at = Instant::long_ago();
+  } last_foreign_seed;
   struct {
     ClusterId cluster;
     Instant at = Instant::long_ago();
@@ -388,7 +393,10 @@ struct Provider::State {
   void ask_to_join(Instant now);
   void on_join_request(Instant now, const Address& peer, const wire::Packet& packet,
                        const wire::JoinRequest& request);
-  void on_join_answer(Instant now, const wire::Packet& packet, const wire::JoinAnswer& answer);
+  void note_foreign_peer(Instant now, const NodeId& node, const Address& peer);
+  std::string foreign_seed(Instant now) const;
+  void on_join_answer(Instant now, const Address& peer, const wire::Packet& packet,
+                      const wire::JoinAnswer& answer);
   void on_join_result(Instant now, const wire::JoinResult& result);
   void on_path_check(Instant now, const Address& peer, const wire::PathCheck& check);
   void on_join_verdict(Instant now, const contract::JoinVerdict& verdict);

@@ -285,7 +285,7 @@ void Provider::State::publish_status(Instant now) {
   auto silent = silent_voters(now);
   ShownStatus status{
       seat->leader(), seat->configuration(),   seat->has_majority_contact(), log_outlives_leader(silent),
-      seats.size(),   paths.without_streams(), paths.without_datagrams()};
+      seats.size(),   paths.without_streams(), paths.without_datagrams(),    foreign_seed(now)};
   if (status == last_status && silent == told_silent) return;
   told_silent = std::move(silent);
   std::size_t data = 0;
@@ -315,6 +315,7 @@ void Provider::State::publish_status(Instant now) {
   fields.emplace_back("swim_seats", std::to_string(status.seats));
   fields.emplace_back("swim_not_reached_by_tcp", status.without_streams);
   fields.emplace_back("swim_not_reached_by_udp", status.without_datagrams);
+  fields.emplace_back("swim_seed_in_other_cluster", status.foreign_seed);
   last_status = std::move(status);
   emit(contract::ProviderStatus{std::move(fields)});
 }

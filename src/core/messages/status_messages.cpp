@@ -98,6 +98,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"heirs", &Facts::heirs, nodes},
                             Field{"lacks-tcp", &Facts::lacks_tcp, nodes},
                             Field{"lacks-udp", &Facts::lacks_udp, nodes},
+                            Field{"foreign-seed", &Facts::foreign_seed, any_text(), Rule::lenient},
                             Field{"keeps", &Facts::keeps, some_slots},
                             Field{"keys", &Facts::keys, number()},
                             Field{"follow-lag", &Facts::follow_lag_ms, number()},

@@ -75,6 +75,7 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   bool shared_is_unconfirmed = false, shared_has_failed = false,
        ignores_managed_users = false;  // about SWIM.ALL
   std::uint64_t age_ms = 0;            // This replica's copy is less old than this; 0 if that is not known.
+  std::string foreign_seed{};          // This is the bus address of a seed that belongs to another cluster.
   // Only servers with a region send the rest. The age holds for the complete slots, and the others are moving.
   SlotSet complete_slots{}, leaving_slots{}, arriving_slots{};
   SlotSet occupied_slots{};  // These have keys here, and are not among the complete slots.

@@ -183,3 +183,35 @@ TEST_CASE("a node that restarts before it is declared dead is not reported as un
   CHECK_FALSE(
       world.run_until(seconds(5), [&] { return !world.nodes[1].status["swim_not_reached_by_tcp"].empty(); }));
 }
+
+TEST_CASE("a node that dies while a connection to it is being tried is not reported as unreachable by TCP") {
+  World world;
+  form(world, 3);
+  world.nodes[1].provider->on_stream_failed(world.now, world.nodes[3].address);
+  world.run_for(seconds(5));
+  world.crash(3);
+  world.run_for(milliseconds(10));
+  world.nodes[1].provider->on_stream_failed(world.now, world.nodes[3].address);
+  CHECK_FALSE(
+      world.run_until(seconds(5), [&] { return !world.nodes[1].status["swim_not_reached_by_tcp"].empty(); }));
+}
+
+TEST_CASE("a seed in another cluster is reported on both sides, but the target of a mistaken MEET is not") {
+  World world;
+  for (int n = 1; n <= 4; ++n) world.add(n);
+  REQUIRE(world.meet(2, 1).outcome == Outcome::ok);
+  REQUIRE(world.meet(4, 3).outcome == Outcome::ok);
+  const auto reported = [&](int at) { return world.nodes[at].status["swim_seed_in_other_cluster"]; };
+  CHECK(world.meet(1, 3).outcome == Outcome::failed);
+  CHECK(reported(1).empty());
+  CHECK(reported(3).empty());
+  for (const int n : {1, 3}) {
+    world.crash(n);
+    world.start(n, {world.nodes[1].address, world.nodes[3].address});
+  }
+  world.run_for(seconds(5));
+  CHECK(world.result(1, world.submit(1, contract::JoinCluster{}), seconds(5)).outcome == Outcome::failed);
+  CHECK(reported(1) == world.nodes[3].address.text());
+  CHECK(reported(3) == world.nodes[1].address.text());
+  CHECK(world.run_until(seconds(60), [&] { return reported(1).empty() && reported(3).empty(); }));
+}
