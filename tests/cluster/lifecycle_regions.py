@@ -210,7 +210,7 @@ class RegionActions:
         for _ in range(ATTEMPTS if others else 0):
             survey, began = self.copies.survey([server for server in others if server.alive()]), now()
             command = others[number % len(others)], "SWIM.REGION", "PROMOTE", "FROM", region
-            if re.search("With FORCE|it does not answer", reply := self.request_move(*command)):
+            if "With FORCE" in (reply := self.request_move(*command)):
                 reply = self.request_move(*command, "FORCE")
             if "The promotion has begun" not in reply:
                 return chosen

@@ -37,8 +37,10 @@ struct Shard {
   std::string home;
   std::optional<ShardId> successor;  // A takeover has created that shard in place of this one.
   bool is_replaced = false;          // A takeover of this shard has a live server.
-  std::optional<Event> failover;     // the last one
-  std::optional<Event> dropped;      // the last writes that a server lost when it gave way to this shard
+  // One server with keys from each shard that this one has replaced. They lose their data when they join this shard.
+  std::vector<std::string> replaced_servers;
+  std::optional<Event> failover;  // the last one
+  std::optional<Event> dropped;   // the last writes that a server lost when it gave way to this shard
 
   const Node* primary() const { return has_primary ? &nodes.front() : nullptr; }
   // The successor that this shard waits for, although none of its servers is alive.
@@ -67,8 +69,8 @@ struct Cluster {
   const Node* find(const NodeId& id) const;
   const Shard* find(const ShardId& id) const;
   SlotSet unowned() const;
-  std::vector<const Node*> silent() const;  // did not answer the one that was asked
-  bool hears(const NodeId& id) const;       // it did
+  std::vector<const Node*> silent() const;       // did not answer the one that was asked
+  bool hears(const NodeId& id) const;            // it did
   bool has_replacement(const Node& node) const;  // Another server answers in its place.
 };
 

@@ -154,6 +154,8 @@ bool is_left_out(const Components& c, const Cluster& cluster, const Shard& shard
   if (shard.slots.any() || shard.successor || !node.facts || node.facts->keys == 0 ||
       !c.local.settings.follow.empty())
     return false;
+  // A server that is taking over has its keys before it has its slots.
+  if (c.local.lineage.founding(shard.id) != nullptr || intent_of(c.local, node.id)) return false;
   return cluster.policy.has_one_shard || (c.local.settings.shards != 0 && shard.nodes.size() == 1 &&
                                           node.facts->moves.empty() && node.facts->arriving_slots.none());
 }
@@ -163,6 +165,21 @@ std::string left_out_warning(const Cluster& cluster, const Shard& shard, const N
   return node.address + " serves nothing, because it has keys that are not the " +
          (cluster.policy.has_one_shard ? "set" : "cluster") + "'s; it becomes a replica if you " +
          (accepts_flush ? "delete them with FLUSHALL, or if you " : "") + "start it with an empty folder";
+}
+
+// Servers that have lost their disks form a cluster of their own if they are a majority and cannot reach the others.
+std::optional<std::string> foreign_seed_warning(const Cluster& cluster) {
+  std::set<std::string> seeds;
+  for (const auto& shard : cluster.shards) {
+    for (const auto& node : shard.nodes) {
+      if (node.facts && !node.facts->foreign_seed.empty()) seeds.insert(node.facts->foreign_seed);
+    }
+  }
+  if (seeds.empty()) return std::nullopt;
+  const std::string kind = cluster.policy.has_one_shard ? "set" : "cluster";
+  return "the seed with the cluster bus address " + *seeds.begin() + " belongs to a second " + kind +
+         ", which has its own data and may accept writes too. The two are never merged. Decide which " +
+         kind + " to keep, stop all servers of the other one, and then start them with empty folders";
 }
 
 void put_reported_primary_first(Shard& shard) {
@@ -280,6 +297,7 @@ Facts own_facts(const Components& c) {
   add_region_facts(c, facts);
   facts.lacks_tcp = ids_of(c.local.provider_field("swim_not_reached_by_tcp"));
   facts.lacks_udp = ids_of(c.local.provider_field("swim_not_reached_by_udp"));
+  facts.foreign_seed = c.local.provider_field("swim_seed_in_other_cluster");
   for (std::size_t slot = 0; c.local.primary_here && slot < slot_count; ++slot) {
     if (c.local.table.owner[slot] == RoutingTable::unowned && c.local.counts.keys[slot] > 0)
       facts.keeps.set(slot);
@@ -341,6 +359,8 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     cluster.shards.push_back(std::move(shard));
   }
   std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
+  add_replaced_servers(cluster);
+  if (auto warning = foreign_seed_warning(cluster)) cluster.warnings.push_back(std::move(*warning));
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : shared_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : replaced_data_warnings(cluster)) cluster.warnings.push_back(std::move(warning));

@@ -1,5 +1,7 @@
 #include "core/status/lost_successor.hpp"
 
+#include <map>
+
 #include "core/status/advice.hpp"
 #include "core/status/module_warnings.hpp"
 #include "core/status/region_advice.hpp"
@@ -28,32 +30,30 @@ std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, cons
          "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
 }
 
-std::vector<std::string> servers_replaced_by(const Cluster& cluster, const ShardId& successor) {
-  std::vector<std::string> addresses;
+void add_replaced_servers(Cluster& cluster) {
+  std::map<ShardId, std::vector<std::string>> by_successor;
   for (const auto& shard : cluster.shards) {
-    const Node* survivor =
-        shard.is_replaced && shard.successor == successor ? best_survivor(shard, true) : nullptr;
-    if (survivor != nullptr && survivor->facts->keys > 0) addresses.push_back(survivor->address);
+    const Node* survivor = shard.is_replaced && shard.successor ? best_survivor(shard, true) : nullptr;
+    if (survivor != nullptr && survivor->facts->keys > 0)
+      by_successor[*shard.successor].push_back(survivor->address);
   }
-  return addresses;
+  for (auto& shard : cluster.shards) shard.replaced_servers = std::move(by_successor[shard.id]);
 }
 
 std::vector<std::string> replaced_data_warnings(const Cluster& cluster) {
   std::vector<std::string> replaced, successors;
   for (const auto& shard : cluster.shards) {
     // A successor without slots has just been created, and is about to serve.
-    if (shard.slots.none() || is_serving(shard)) continue;
-    const auto servers = servers_replaced_by(cluster, shard.id);
-    if (servers.empty()) continue;
-    replaced.insert(replaced.end(), servers.begin(), servers.end());
+    if (shard.slots.none() || is_serving(shard) || shard.replaced_servers.empty()) continue;
+    replaced.insert(replaced.end(), shard.replaced_servers.begin(), shard.replaced_servers.end());
     for (const auto& node : shard.nodes) successors.push_back(node.address);
   }
   if (replaced.empty()) return {};
   return {"a takeover has replaced the shards of " + some_of(replaced) +
-          ", and any writes that those have accepted since are discarded when the new shards serve again; to "
-          "keep them and discard "
-          "the data of the new shards instead, stop " +
-          some_of(successors) + ", remove them with CLUSTER FORGET, and look again"};
+          ". Any writes that they have accepted since then are discarded as soon as the new shards serve "
+          "again. To keep those writes "
+          "and discard the data of the new shards instead, stop " +
+          some_of(successors) + ", remove them with CLUSTER FORGET, and run SWIM.STATUS again"};
 }
 
 std::vector<std::string> lost_successor_warnings(const Cluster& cluster) {

@@ -10,8 +10,7 @@ namespace vswim::core::status {
 Shard servers_awaiting(const Cluster& cluster, const ShardId& successor);
 // `down` is either the lost successor or a shard that waits for it.
 std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down);
-// Returns one server with keys from each shard that is about to join `successor`.
-std::vector<std::string> servers_replaced_by(const Cluster& cluster, const ShardId& successor);
+void add_replaced_servers(Cluster& cluster);
 // Names the servers that have returned to a takeover that does not serve. A user may still choose their data.
 std::vector<std::string> replaced_data_warnings(const Cluster& cluster);
 // Names the servers whose successor has vanished, if all slots belong to other shards.

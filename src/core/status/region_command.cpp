@@ -31,6 +31,16 @@ std::optional<RegionMove> parse_region_move(std::span<const std::string> words) 
   return words.empty() && (!move.may_take_over || !move.from.empty()) ? std::optional(move) : std::nullopt;
 }
 
+// The text is empty if the plan may be carried out.
+std::string refusal_of(const RegionPlan& plan, const RegionMove& move) {
+  auto reasons = plan.obstacles;
+  reasons.insert(reasons.end(), plan.losses.begin(), plan.losses.end());
+  const bool force_helps = move.may_take_over && !plan.changes.empty();
+  if (reasons.empty() || (move.is_forced && force_helps)) return "";
+  return "ERR nothing was changed: " + joined_briefly(reasons, most_shards_named, "; ") +
+         (force_helps ? ". With FORCE, the promotion goes ahead wherever it can" : "");
+}
+
 std::string possible_loss(const RegionPlan& plan, const RegionMove& move, std::int64_t requested_at_ms) {
   std::string text =
       "The promotion has begun, and takes a few seconds. SWIM.REGION shows when it is complete.\n";
@@ -167,10 +177,7 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
   const auto& move = attempt_->move;
   auto& result = attempt_->result;
   auto plan = plan_move(with_own_age_reduced(cluster, local_.self(), now_ - requested_at), move);
-  if (!plan.obstacles.empty() && (!move.is_forced || plan.changes.empty()))
-    return finish(Reply::error(
-        "ERR nothing was changed: " + joined_briefly(plan.obstacles, most_shards_named, "; ") +
-        (move.may_take_over && !plan.changes.empty() ? ". With FORCE, the other shards are promoted" : "")));
+  if (const auto refusal = refusal_of(plan, move); !refusal.empty()) return finish(Reply::error(refusal));
   if (const auto regions = data_regions(cluster);
       plan.changes.empty() && !move.from.empty() && !regions.contains(move.from))
     return finish(
@@ -185,6 +192,7 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
         "No shard is left to move to " + move.to + ".\n" + result + unseen_promotion(cluster, move),
         client.is_plain));
   for (const auto& change : plan.changes) result += change.description + ".\n";
+  for (const auto& loss : plan.losses) result += loss + ".\n";
   for (const auto& obstacle : plan.obstacles) result += obstacle + ", and is left out.\n";
   // A server that gets a new primary ends the waits of its clients, so the reply cannot wait for that.
   const bool gets_new_primary = std::ranges::any_of(plan.changes, [&](const HomeChange& one) {

@@ -10,6 +10,7 @@
 #include "base/mutation.hpp"
 #include "core/status/advice.hpp"
 #include "core/status/lost_successor.hpp"
+#include "core/status/module_warnings.hpp"
 #include "core/status/region_advice.hpp"
 
 namespace vswim::core::status {
@@ -142,10 +143,15 @@ std::string newer_copy(const Shard& shard, const Node& successor, const RegionMo
 // Returns what a promotion of `successor` would lose, unless that is only the last moments.
 std::string avoidable_loss(const Shard& shard, const Node& successor, const RegionMove& move) {
   if (const auto newer = newer_copy(shard, successor, move); !newer.empty())
-    return newer + ", which FORCE would discard";
+    return newer + ", which a promotion discards";
+  // Those servers may have returned and served without knowing of the takeover that created this shard.
+  if (!shard.replaced_servers.empty() && VSWIM_RULE(region_replaced_writes))
+    return "has replaced the shard of " + some_of(shard.replaced_servers) +
+           ", and a promotion discards any writes that only that shard has (SWIM.STATUS says how to keep "
+           "them)";
   // A replica that restarts loads the file of its last full sync, even if it is set not to save.
   if (successor.facts->age_ms != 0 || successor.facts->keys > 0 || !VSWIM_RULE(region_empty_copy)) return "";
-  return "has only an empty copy of unknown age in " + successor.region + ", with which FORCE would continue";
+  return "has only an empty copy of unknown age in " + successor.region + ", so a promotion loses its keys";
 }
 
 std::string describe_copy(const Facts& facts) {
@@ -224,11 +230,6 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
       plan.obstacles.push_back(name + " " + why_no_move(shard, move));
       continue;
     }
-    if (const auto loss = takes_over && !move.is_forced ? avoidable_loss(shard, *successor, move) : "";
-        !loss.empty()) {
-      plan.obstacles.push_back(joined(std::array{name, loss}, " "));
-      continue;
-    }
     const bool lacks_replicas = would_refuse_writes(shard, *successor);
     if (lacks_replicas && !move.may_take_over) {
       plan.obstacles.push_back(
@@ -246,6 +247,8 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
           "swim.min-sync-replicas and "
           "min-replicas-to-write";
     if (!takes_over) continue;
+    if (const auto loss = avoidable_loss(shard, *successor, move); !loss.empty())
+      plan.losses.push_back(joined(std::array{name, loss}, " "));
     copies.emplace_back(&shard, &*successor->facts);
     plan.age_ms = plan.age_ms && age_ms != 0 ? std::optional(std::max(*plan.age_ms, age_ms)) : std::nullopt;
   }

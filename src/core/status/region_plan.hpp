@@ -9,7 +9,7 @@ struct RegionMove {
   std::string from, to;  // An empty `from` stands for all other regions.
   NodeId coordinator;
   bool may_take_over = false;  // PROMOTE
-  bool is_forced = false;      // Shards that cannot move stay where they are.
+  bool is_forced = false;      // Losses are accepted, and shards that cannot move stay where they are.
 };
 
 struct HomeChange {
@@ -22,6 +22,7 @@ struct HomeChange {
 struct RegionPlan {
   std::vector<HomeChange> changes;
   std::vector<std::string> obstacles;  // one for each shard that cannot move
+  std::vector<std::string> losses;     // one for each change that loses more than the last moments
   bool takes_over = false;
   std::optional<std::uint64_t> age_ms = 0;  // of the oldest copy that takes over, if all are known
   SlotSet moving_slots;                     // Their keys may be missing, whatever their age.

@@ -4,7 +4,6 @@
 #include <tuple>
 
 #include "base/mutation.hpp"
-#include "core/status/lost_successor.hpp"
 #include "core/status/module_warnings.hpp"
 
 namespace vswim::core::status {
@@ -77,7 +76,7 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
   const auto& shard = *finding.shards.front();
   Waiting waiting;
   waiting.command = "CLUSTER FAILOVER FORCE";
-  waiting.replaced = servers_replaced_by(cluster, shard.id);
+  waiting.replaced = shard.replaced_servers;
   std::vector<const Node*> nodes;
   bool awaits_somebody = false;  // also if `nodes` is empty, because forgotten servers still count
   switch (finding.cause) {

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
+#include <catch2/generators/catch_generators.hpp>
 
 #include "base/rng.hpp"
 #include "core/placement/replica_places.hpp"
@@ -147,10 +148,25 @@ TEST_CASE("a promotion discards a newer copy in a third region only by force") {
   north.region = "north";
   north.facts->version.offset = 20;
   lost.status.shards[0].nodes.push_back(north);
-  CHECK(lost.plan().obstacles.empty());
+  CHECK(lost.plan().losses.empty());
   lost.copy(0).age_ms = 5'000;
-  CHECK(lost.plan().obstacles.size() == 1);
-  CHECK(plan_move(lost.status, {"east", "west", {}, true, true}).obstacles.empty());
+  CHECK(lost.plan().losses.size() == 1);
+  CHECK(lost.plan().changes.size() == 2);
+}
+
+TEST_CASE("a promotion discards the data of a replaced shard that answers only by force") {
+  LostEast lost;
+  Shard replaced = lost.status.shards[0];
+  replaced.successor = std::exchange(replaced.id, Rng(2).id<ShardId>());
+  replaced.is_replaced = true;
+  replaced.nodes[0].address = "10.0.0.9:6379";
+  const bool answers = GENERATE(false, true);
+  if (!answers) replaced.nodes[0].facts.reset();
+  lost.status.shards.push_back(replaced);
+  add_replaced_servers(lost.status);
+  const auto losses = lost.plan().losses;
+  REQUIRE(losses.size() == (answers ? 1 : 0));
+  if (answers) CHECK(losses.front().find("has replaced the shard of 10.0.0.9:6379") != std::string::npos);
 }
 
 TEST_CASE("a copy from before a takeover loses against any copy of the shard, whatever its offset") {
@@ -168,7 +184,7 @@ TEST_CASE("a copy from before a takeover loses against any copy of the shard, wh
   SECTION("in another region") {
     current.region = "east";
     shard.nodes.push_back(current);
-    CHECK(lost.plan().obstacles.size() == 1);
+    CHECK(lost.plan().losses.size() == 1);
     CHECK(best_survivor(shard, true)->id == current.id);
   }
 }
@@ -177,12 +193,11 @@ TEST_CASE("a promotion waits for a server that does not answer, unless it is in 
   LostEast lost;
   Node& silent = lost.status.shards[0].nodes.emplace_back();
   silent.region = "east";
-  CHECK(lost.plan().obstacles.empty());
+  CHECK(lost.plan().losses.empty());
   silent.region = "west";
-  CHECK(lost.plan().obstacles.size() == 1);
+  CHECK(lost.plan().losses.size() == 1);
   silent.health = contract::Health::fail;
-  CHECK(lost.plan().obstacles.size() == 1);
-  CHECK(plan_move(lost.status, {"east", "west", {}, true, true}).obstacles.empty());
+  CHECK(lost.plan().losses.size() == 1);
 }
 
 TEST_CASE("a shard without a copy in a region gets one that another shard can spare") {
@@ -224,6 +239,7 @@ TEST_CASE(
   Shard &old = lost.status.shards[0], &successor = lost.status.shards[1];
   old.successor = successor.id;
   old.is_replaced = true;
+  add_replaced_servers(lost.status);
   CHECK(replaced_data_warnings(lost.status).size() == 1);
   successor.has_primary = true;
   CHECK(replaced_data_warnings(lost.status).size() == 1);
@@ -257,15 +273,21 @@ TEST_CASE("a server that is cut off names the stopped copy of a shard that was n
   CHECK(advice->remedy.ends_with("-h 10.0.0.2 -p 6379 SWIM.REGION PROMOTE FROM east"));
 }
 
+TEST_CASE("a forgotten server does not state the cost of a takeover, because it does not advise one") {
+  LostEast lost;
+  const Finding no_quorum{Level::down, Cause::no_majority, {&lost.status.shards.front()}, {}, {}};
+  CHECK(waiting_of(lost.status, no_quorum));
+  lost.status.is_forgotten = true;
+  CHECK_FALSE(waiting_of(lost.status, no_quorum));
+}
+
 TEST_CASE("a promotion uses an empty copy of unknown age only by force") {
   LostEast lost;
   lost.copy(0).keys = 0;
-  CHECK(lost.plan().obstacles.empty());
+  CHECK(lost.plan().losses.empty());
   lost.copy(0).age_ms = 0;
-  CHECK(lost.plan().obstacles.size() == 1);
-  const auto forced = plan_move(lost.status, {"east", "west", {}, true, true});
-  CHECK(forced.obstacles.empty());
-  CHECK(forced.changes.front().description.ends_with("with a copy of unknown age that has 0 keys"));
+  CHECK(lost.plan().losses.size() == 1);
+  CHECK(lost.plan().changes.front().description.ends_with("with a copy of unknown age that has 0 keys"));
 }
 
 TEST_CASE("servers of the region that starts first leave room for the other region in every shard") {
