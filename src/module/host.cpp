@@ -381,6 +381,9 @@ void Host::before_sleep() {
     for (auto& action : std::exchange(actions_, {})) perform(action);
     report_wanted_ = true;
   }
+  // While an order is pending, the engine may still have the address of the former primary.
+  if (const bool is_silent = core_.routing().primary_is_silent; is_silent || actions_.empty())
+    engine_.guard_handshake(is_silent);
   recheck_waiting();
   publications_.deliver();
   publications_.part_with_subscribers();

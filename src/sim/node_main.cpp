@@ -310,6 +310,7 @@ void Node::drain_engine() {
   for (auto& outgoing : engine_->take_outgoing()) {
     const auto to = outgoing.to ? outgoing.to : around_.client_host(outgoing.host, outgoing.port);
     if (auto* request = std::get_if<SyncRequest>(&outgoing.message)) {
+      if (core_->routing().primary_is_silent) continue;
       request->host = config_.bus.ip_text();
       request->port = config_.client_port;
     }

@@ -12,6 +12,12 @@ bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, boo
   return local.log.slots().owns_any() || local.shard_members().size() > 1;
 }
 
+bool is_primary_silent(const LocalNode& local) {
+  if (!local.is_replica_role() || !VSWIM_RULE(sync_from_silent_primary)) return false;
+  const auto* primary = local.view.member(local.log.primaryship()->node);
+  return primary == nullptr || primary->health != contract::Health::ok;
+}
+
 void drop_slots(const LocalNode& local, Outbox& out, const SlotSet& slots) {
   if (!local.primary_here) return;
   auto dropped = slot_list(slots);

@@ -1,6 +1,5 @@
 // The gate for every action that destroys data. Each check looks at the state of the moment, so callers ask when they act, not
 // when they plan. discarded_writes.hpp reports what was lost nevertheless.
-// Whether a server may sync from this one, which replaces all that it has. `may_have_newer_data` concerns that server.
 #pragma once
 
 #include "core/node/local_node.hpp"
@@ -8,7 +7,10 @@
 
 namespace vswim::core {
 
+// Whether a server may sync from this one, which replaces all that it has. `may_have_newer_data` concerns that server.
 bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, bool may_have_newer_data);
+// Whether this replica's primary is suspected or has failed. An unrelated server may have its address then, so no sync may begin.
+bool is_primary_silent(const LocalNode& local);
 // Deletes the keys of those slots that the settled log leaves to another shard or to none. The others are skipped.
 void drop_slots(const LocalNode& local, Outbox& out, const SlotSet& slots);
 // Whether this shard may give all of its slots away without a user's command.

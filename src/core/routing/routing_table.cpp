@@ -1,5 +1,7 @@
 #include "core/routing/routing_table.hpp"
 
+#include "base/mutation.hpp"
+
 namespace vswim::core {
 
 namespace {
@@ -72,6 +74,12 @@ bool serves_as_ever(const RoutingTable& table, Slot slot, Instant now) {
   return table.served[slot] && table.mode[slot] == SlotMode::stable && table.owner[slot] == table.own_route &&
          table.primary_here && table.cluster_ok && !table.handed_over && !table.writes_held &&
          !table.awaits_configuration && leased(table, now);
+}
+
+const char* set_replica_refusal(const RoutingTable& table) {
+  if (table.is_forgotten && VSWIM_RULE(forgotten_replica_reads))
+    return "MASTERDOWN The set has forgotten this replica";
+  return table.lacks_data ? "MASTERDOWN This replica has not received the data yet" : nullptr;
 }
 
 Decision decide_keyless_write(const RoutingTable& table, Instant now, bool flushes) {

@@ -83,13 +83,15 @@ struct RoutingTable {
   }
   bool admits_replicas =
       false;  // This primary cannot save, and answers PING all the same so that a replica can connect.
-  bool hands_over = false;       // FAILOVER was said to this primary
-  bool cluster_ok = false;       // CLUSTER INFO cluster_state (its lease part is `lease_until`)
-  std::string down_reason;       // text of -CLUSTERDOWN when not cluster_ok
-  bool primary_here = false;     // this node holds the settled right of primaryship
-  bool replica_here = false;     // this node follows its shard's primary
-  bool lacks_data = false;       // This replica has not received its shard's data yet.
-  bool is_forgotten = false;     // The cluster has forgotten this node, so its data is no longer updated.
+  bool hands_over = false;    // FAILOVER was said to this primary
+  bool cluster_ok = false;    // CLUSTER INFO cluster_state (its lease part is `lease_until`)
+  std::string down_reason;    // text of -CLUSTERDOWN when not cluster_ok
+  bool primary_here = false;  // this node holds the settled right of primaryship
+  bool replica_here = false;  // this node follows its shard's primary
+  bool lacks_data = false;    // This replica has not received its shard's data yet.
+  bool is_forgotten = false;  // The cluster has forgotten this node, so its data is no longer updated.
+  bool primary_is_silent =
+      false;  // This replica must not begin a sync, because another server may be at that address.
   bool named_elsewhere = false;  // the shard's log names another node primary, followed already or not
   bool handed_over =
       false;  // shutting down, and the log names another primary already: everything is redirected
@@ -134,7 +136,9 @@ bool serves_as_ever(const RoutingTable& table, Slot slot, Instant now);
 inline bool leads_set(const RoutingTable& table, Instant now) {
   return table.served[0] && now < table.lease_until;
 }
-// The same for what may write but names no slot (FLUSHALL, a script without keys): serve, hold or
+// Returns the error with which a replica of a set refuses to read keys, or nullptr.
+const char* set_replica_refusal(const RoutingTable& table);
+// The same as `decide` for what may write but names no slot (FLUSHALL, a script without keys): serve, hold or
 // clusterdown. `flushes`: it may empty all slots.
 Decision decide_keyless_write(const RoutingTable& table, Instant now, bool flushes);
 // The error of Decision::clusterdown, with its code: "CLUSTERDOWN ...".

@@ -238,10 +238,8 @@ Verdict Router::judge_in_set(const Call& call, Instant now) {
   if (decision == Decision::hold) return {decision, held_text};
   if (situation_.native_replica && decision == Decision::serve) {
     const bool reads_keys = command.has_keys() && !command.pubsub && !command.write;
-    if (table_.is_forgotten && reads_keys)
-      return {Decision::clusterdown, "MASTERDOWN The set has forgotten this replica"};
-    if (table_.lacks_data && reads_keys)
-      return {Decision::clusterdown, "MASTERDOWN This replica has not received the data yet"};
+    if (const char* refusal = reads_keys ? core::set_replica_refusal(table_) : nullptr)
+      return {Decision::clusterdown, refusal};
     // With replica-read-only no a former primary would go on acknowledging writes.
     const bool unguarded = command.write && (api_.GetContextFlags(ctx_) & context_flag::read_only) == 0;
     return unguarded || call.client.confirms == ClientState::Confirms::yes ? refusal_in_set(write)

@@ -86,6 +86,7 @@ std::uint64_t Engine::keys() const {
 bool Engine::replicate(const std::string& host, const std::string& port) {
   mark_aof();
   names_.clear();
+  suspended_link_.reset();
   const Reply reply(api_, api_.Call(ctx_, "REPLICAOF", "cc", host.c_str(), port.c_str()));
   if (!reply.failed()) return true;
   log_.warning("REPLICAOF " + host + " " + port + " failed: " + std::string(reply.text()));
@@ -120,13 +121,33 @@ void Engine::retry_link() {
   const int flags = api_.GetContextFlags(ctx_);
   if (!attached_ || (flags & (context_flag::transferring | context_flag::online)) != 0)
     return link_retries.stop();
-  if (loading_ || (flags & context_flag::connecting) == 0) return;
+  if (loading_ || suspended_link_ || (flags & context_flag::connecting) == 0) return;
   // The flag is also set while a connection is being made.
   const Reply role(api_, api_.Call(ctx_, "ROLE", ""));
   if (role.failed() || api_.text(api_.CallReplyArrayElement(role.get(), 3)) != "connect") return;
   const ReplicationInfo info = read_replication();
   // The server ignores a REPLICAOF that names its current primary.
   if (replicate(nobody_host, nobody_port)) replicate(info.primary_host, std::to_string(info.primary_port));
+}
+
+// The server keeps connecting to the address of a primary that has failed. If an unrelated server answers there, a full sync from it
+// would replace this replica's data.
+void Engine::guard_handshake(bool primary_is_silent) {
+  if (!primary_is_silent) {
+    if (const auto primary = suspended_link_) replicate(primary->host, std::to_string(primary->port));
+    return;
+  }
+  constexpr int outside_handshake =
+      context_flag::connecting | context_flag::transferring | context_flag::online;
+  if (!attached_ || suspended_link_ || loading_) return;
+  const int flags = api_.GetContextFlags(ctx_);
+  if ((flags & context_flag::replica) == 0 || (flags & outside_handshake) != 0) return;
+  const ReplicationInfo info = read_replication();
+  const core::ServerAddress primary{info.primary_host, info.primary_port};
+  if (!replicate(nobody_host, nobody_port)) return;
+  suspended_link_ = primary;
+  log_.warning("not syncing with " + primary.text() +
+               " until the primary responds on the cluster bus, because another server may have its address");
 }
 
 void Engine::promote() {

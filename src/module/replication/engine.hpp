@@ -57,6 +57,8 @@ class Engine {
   void await_role(bool as_primary, bool belongs_elsewhere);
   void follow(const core::Follow& target, Instant now);
   void retry_link();
+  // This has to run in every turn of the server's loop. A handshake takes several turns, so none completes unnoticed.
+  void guard_handshake(bool primary_is_silent);
   void promote();
   void detach(std::string_view reason);
   void flush_all();
@@ -115,6 +117,8 @@ class Engine {
   bool loading_ = false;
   std::uint32_t replicas_ = 0;
   bool attached_ = false;
+  std::optional<core::ServerAddress>
+      suspended_link_;    // The replica connects there again when its primary responds.
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
   core::DataVersion loaded_version_;

@@ -116,6 +116,12 @@ std::vector<Sentence> about_nodes() {
            return s->alive(n) && s->cluster.node(n).seen().leased(s->cluster.now());
          };
        }},
+      {"<node> refuses reads as a replica of a set",
+       [](const Heard& h, const Words& w) -> Condition {
+         return [s = h.stage, n = node_of(*h.stage, w[0])] {
+           return s->alive(n) && core::set_replica_refusal(s->cluster.node(n).core().routing()) != nullptr;
+         };
+       }},
       {"<node> is dead",
        [](const Heard& h, const Words& w) -> Condition {
          return [s = h.stage, n = node_of(*h.stage, w[0])] { return !s->alive(n); };
