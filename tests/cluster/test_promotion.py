@@ -17,6 +17,16 @@ from two_regions import CONFIRMED, LIMIT_S, TwoRegions, address_text, ask_patien
 pytestmark = [pytest.mark.namespaces, pytest.mark.module_only("native cluster mode has no regions")]
 
 
+def start_with_empty_folders(region):
+    for server in region:
+        if server.alive():
+            server.lose()
+        for path in server.folder.glob("nodes.conf*"):
+            path.unlink()
+        (server.folder / "dump.rdb").unlink(missing_ok=True)
+    region.start()
+
+
 @pytest.mark.also_on("8.0")
 def test_a_promotion_is_repeated_after_the_promoted_server_has_died():
     with TwoRegions(1, 4) as cluster:
@@ -430,7 +440,8 @@ def test_the_status_says_how_to_keep_the_writes_of_a_region_when_a_third_one_bri
         home.start()
         wait_until(lambda: home.call("SET", "key", "east"), "a write in east", LIMIT_S)
         cluster.restore()
-        wait_for_status(home, "DOWN", "to keep them and discard the data of the new shards instead")
+        wait_for_status(home, "DOWN", "To keep those writes and discard the data of the new shards instead")
+        check_refusal(third, ("PROMOTE", "FROM", "west"), f"has replaced the shard of {address_text(home)}")
         third.lose()
         for node in nodes:
             wait_until(lambda: ask_patiently(home, "CLUSTER", "FORGET", node) == "OK", "FORGET is accepted", LIMIT_S)
@@ -449,12 +460,89 @@ def test_the_old_ids_of_a_region_that_is_rebuilt_at_its_addresses_are_forgotten(
             server.lose()
         move(promoted, *PROMOTE, "FORCE")
         wait_until(lambda: promoted.call("SET", "key", "west"), "a write in west", LIMIT_S)
-        for server in cluster.east:
-            for path in server.folder.glob("nodes.conf*"):
-                path.unlink()
-            (server.folder / "dump.rdb").unlink(missing_ok=True)
-        cluster.east.start()
+        start_with_empty_folders(cluster.east)
         wait_until(lambda: set(promoted.nodes()) == {server.id() for server in cluster}, "only new ids are left", 2 * LIMIT_S)
+
+
+def test_the_status_names_a_second_cluster_that_a_rebuilt_majority_has_formed():
+    with TwoRegions(2, 1).form(shards=1) as cluster:
+        survivor = cluster.west[0]
+        wait_until(lambda: survivor.call("CLUSTER", "NODES").count("slave") == 2, "the cluster forms", LIMIT_S)
+        move(cluster.east[0], "SWITCHOVER")
+        cluster.wait_homes(cluster.east)
+        cluster.cut()
+        move(survivor, *PROMOTE, "FORCE")
+        wait_until(lambda: survivor.call("SET", "key", "west"), "a write in west", LIMIT_S)
+        start_with_empty_folders(cluster.east)
+        wait_until(lambda: any(server.ask("SET", "key", "east") == "OK" for server in cluster.east), "east serves", LIMIT_S)
+        cluster.restore()
+        for server in cluster:
+            wait_for_status(server, "belongs to a second cluster")
+        start_with_empty_folders(cluster.east)
+        wait_until(lambda: survivor.replication()["connected_slaves"] == "2", "east has joined", 2 * LIMIT_S)
+        wait_until(lambda: "second cluster" not in ask_patiently(survivor, "SWIM.STATUS"), "the warning ends", LIMIT_S)
+        equal(survivor.call("GET", "key"), "west", "the key")
+
+
+@pytest.mark.also_on("8.0")
+def test_a_remote_copy_survives_a_new_cluster_at_the_address_of_its_primary():
+    with TwoRegions(1, 1).assemble() as cluster:
+        home, remote = cluster
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        home.lose()
+        wait_until(lambda: any("fail" in flag for node in remote.nodes().values() for flag in node.flags), "a suspicion", LIMIT_S)
+        start_with_empty_folders(cluster.east)
+        wait_until(lambda: home.call("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1), "a new cluster is created")
+        wait_until(lambda: home.call("SET", "key", "stranger"), "the new cluster serves")
+        wait_until(lambda: "not syncing with" in remote.log(), "the replica refuses the stranger", LIMIT_S)
+        move(remote, *PROMOTE)
+        equal(wait_until(lambda: remote.call("GET", "key"), "west serves", LIMIT_S), "value", "the key")
+
+
+def test_the_status_does_not_call_a_promoted_server_unused():
+    with TwoRegions(2, 1).form_set() as data_set:
+        promoted = data_set.west[0]
+        data_set.wait_homes(data_set.east)
+        wait_until(lambda: data_set.east.primary().call("SET", "key", "east"), "a write")
+        wait_until(lambda: promoted.call("GET", "key"), "the write is replicated")
+        for server in data_set.east:
+            server.lose()
+        wait_for_status(promoted, "PROMOTE FROM east")
+        move(promoted, *PROMOTE)
+        statuses = []
+
+        def serves():
+            statuses.append(str(ask_patiently(promoted, "SWIM.STATUS")))
+            return promoted.ask("SET", "key", "west") == "OK"
+
+        wait_until(serves, "west serves", LIMIT_S)
+        equal([status for status in statuses if "serves nothing" in status], [], "the statuses that advise emptying it")
+
+
+def test_the_region_whose_name_sorts_first_wins_every_shard_if_two_are_promoted():
+    with TwoRegions(4, 2) as cluster:
+        homes, north, west = cluster.east[:2], cluster.east[2:], cluster.west
+        for server in north:
+            server.config["swim.region"] = "north"
+        cluster.assemble(*zip(homes, north, west))
+        tags = [tag_of(0), tag_of(SLOTS - 1)]
+        for home, tag in zip(homes, tags):
+            wait_until(lambda: home.call("SET", tag, "east"), "a write", LIMIT_S)
+        cluster.wait_replicated()
+        cluster.cut()
+        for home in homes:
+            home.lose()
+        for name, region in (("north", north), ("west", west)):
+            move(region[0], *PROMOTE, "FORCE")
+            for server, tag in zip(region, tags):
+                wait_until(lambda: server.call("SET", tag, name), f"a write in {name}", LIMIT_S)
+        cluster.restore()
+        for winner, loser, tag in zip(north, west, tags):
+            wait_until(lambda: follows(loser, winner), "west follows north", LIMIT_S)
+            equal(winner.call("GET", tag), "north", "the key")
+        wait_for_status(north[0], "last dropped")
 
 
 def test_a_region_that_may_have_missed_a_promotion_is_warned():

@@ -37,7 +37,8 @@ std::string Replacements::why_gone_for_good(const NodeId& node) const {
     return view_.member(one)->health == contract::Health::ok;
   };
   if (!policy_.may_begin_anew() && !local_.says(node, &NodeInfo::arbiter) &&
-      std::ranges::none_of(members, is_healthy) && !successor_of(local_, shard))
+      std::ranges::none_of(members, is_healthy) &&
+      !(successor_of(local_, shard) && VSWIM_RULE(region_rebuilt_ids)))
     return "";
   // If servers are replaced faster than the usual delay, none lives long enough to forget another, and the shard would fill up.
   const auto failed = std::ranges::count_if(members, [&](const NodeId& one) { return !view_.is_alive(one); });

@@ -108,4 +108,19 @@ void RegionsRun::forget_promoted_region(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
+// New servers start at the addresses of the lost region. The cluster is whole again only when it has forgotten the old ids.
+void RegionsRun::rebuild_lost_region(NodeIndex primary) {
+  if (world_.shards == 0) return;
+  const Region lost = region_of(primary);
+  ledger_.checks_reads = false;
+  for (const auto node : sides_[lost]) cluster_.crash(node);
+  if (!promote_until_served(1 - lost)) return;
+  const WorldTime promoted = cluster_.now();
+  cluster_.run_for(up_to(seconds(20)));
+  for (const auto node : sides_[lost]) replace_server(node);
+  if (!settle("rebuilding a lost region")) return;
+  ledger_.expect_writes(promoted, cluster_.now() - seconds(1), "rebuilding a lost region");
+  ledger_.checks_reads = true;
+}
+
 }  // namespace vswim::sim

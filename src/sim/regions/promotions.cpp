@@ -110,8 +110,7 @@ void RegionsRun::repeat_promotion(NodeIndex primary) {
 
 void RegionsRun::promote_with_force_if_needed(NodeIndex coordinator, Region lost) {
   std::vector<std::string> command{"REGION", "PROMOTE", "FROM", region_names[lost]};
-  if (cluster_.call(coordinator, command).value_or("").find("(it does not answer") == std::string::npos)
-    return;
+  if (cluster_.call(coordinator, command).value_or("").find("With FORCE") == std::string::npos) return;
   command.emplace_back("FORCE");
   cluster_.call(coordinator, command);
 }

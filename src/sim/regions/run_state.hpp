@@ -32,6 +32,7 @@ class RegionsRun {
   bool has_hurried_operator() const { return settings_.seed % 8 == 3; }
   bool loses_both_regions() const { return settings_.seed % 16 == 7; }
   bool has_damaged_regions() const { return settings_.seed % 16 == 9; }
+  bool has_third_region() const { return settings_.seed % 16 == 15; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
   // regions_run.cpp: the course of a run, and the state at rest
@@ -73,6 +74,13 @@ class RegionsRun {
   void promote_after_unlogged_move(NodeIndex primary);
   void replace_server(NodeIndex node);
   void forget_promoted_region(NodeIndex primary);
+  void rebuild_lost_region(NodeIndex primary);
+
+  // third_region.cpp
+  void set_region(const std::vector<NodeIndex>& nodes, const char* name);
+  std::array<std::vector<NodeIndex>, 2> split_off_third_region(NodeIndex primary);
+  void promote_two_regions(NodeIndex primary);
+  void return_to_unknown_promotion(NodeIndex primary);
 
   NodeIndex any_of(const std::vector<NodeIndex>& nodes) { return nodes[rng_.below(nodes.size())]; }
   Duration up_to(Duration longest) {
