@@ -138,6 +138,15 @@ const Node* best_copy(const Shard& shard, const std::string& region) {
   return newest_copy(shard, [&](const Node& node) { return node.region == region && node.facts->has_copy; });
 }
 
+std::string remark_on_barred_replicas(const Shard& shard, const std::string& region) {
+  const auto is_barred = [&](const Node& node) {
+    return node.region == region && node.no_failover && node.facts;
+  };
+  return std::ranges::any_of(shard.nodes, is_barred)
+             ? " (replicas with replica-priority 0 or cluster-replica-no-failover do not confirm writes)"
+             : "";
+}
+
 bool is_serving(const Shard& shard) {
   const Node* primary = shard.primary();
   return primary != nullptr && primary->facts && primary->facts->serves;
@@ -174,7 +183,7 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
     return Advice{
         shard_name(cluster, shard) +
             " refuses writes: fewer replicas than swim.min-sync-replicas are in sync in its home region " +
-            shard.home,
+            shard.home + remark_on_barred_replicas(shard, shard.home),
         "start or add replicas there, or continue without them: " +
             at(*shard.primary(), "CONFIG SET swim.sync-shortage-refuses no")};
   if (finding.level == Level::down) {

@@ -234,7 +234,8 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
     if (lacks_replicas && !move.may_take_over) {
       plan.obstacles.push_back(
           name + " has too few replicas in " + move.to +
-          " for swim.min-sync-replicas or min-replicas-to-write, or they are not in sync");
+          " for swim.min-sync-replicas or min-replicas-to-write, or they are not in sync" +
+          remark_on_barred_replicas(shard, move.to));
       continue;
     }
     const auto age_ms = successor->facts->age_ms;
@@ -245,7 +246,8 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
       plan.changes.back().description +=
           ", and refuses writes, and may not confirm reads, until you add a replica or lower "
           "swim.min-sync-replicas and "
-          "min-replicas-to-write";
+          "min-replicas-to-write" +
+          remark_on_barred_replicas(shard, move.to);
     if (!takes_over) continue;
     if (const auto loss = avoidable_loss(shard, *successor, move); !loss.empty())
       plan.losses.push_back(joined(std::array{name, loss}, " "));

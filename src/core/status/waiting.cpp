@@ -107,7 +107,8 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
   // FORCE is refused at a replica that has never had the data, even if it still has the keys of its former shard.
   if (finding.cause != Cause::not_serving && !waiting.survivor->facts->version.known())
     waiting.command = "CLUSTER FAILOVER TAKEOVER";
-  if (!nodes.empty()) waiting.lost_bytes = 0;
+  // Nobody knows what a forgotten primary had.
+  if (!nodes.empty() && !waiting.survivor->facts->is_orphan) waiting.lost_bytes = 0;
   for (const auto* node : nodes) {
     const auto& awaited = waiting.awaited.emplace_back(last_seen(shard, *node));
     if (awaited.only_votes || !waiting.lost_bytes) continue;

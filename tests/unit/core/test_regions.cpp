@@ -281,6 +281,31 @@ TEST_CASE("a forgotten server does not state the cost of a takeover, because it 
   CHECK_FALSE(waiting_of(lost.status, no_quorum));
 }
 
+TEST_CASE("a promotion names the settings that keep the new home's replicas from confirming writes") {
+  LostEast lost;
+  lost.copy(0).confirming_replicas = 1;
+  const auto names_priority = [&] {
+    return lost.plan().changes.front().description.find("replica-priority 0") != std::string::npos;
+  };
+  CHECK_FALSE(names_priority());
+  Node barred = lost.status.shards[0].nodes[0];
+  barred.no_failover = true;
+  lost.status.shards[0].nodes.push_back(barred);
+  CHECK(names_priority());
+}
+
+TEST_CASE(
+    "the loss of a takeover is unknown if the primary was forgotten, even if only witnesses are missing") {
+  LostEast lost;
+  Node& witness = lost.status.shards[1].nodes[0];
+  witness.facts.reset();
+  lost.copy(0).voters = {{witness.id, VoterRole::witness, false}};
+  const Finding no_quorum{Level::down, Cause::no_majority, {&lost.status.shards.front()}, {}, {}};
+  CHECK(cost_text(*waiting_of(lost.status, no_quorum)).ends_with("The missing servers hold no data"));
+  lost.copy(0).is_orphan = true;
+  CHECK(cost_text(*waiting_of(lost.status, no_quorum)).find("the amount is unknown") != std::string::npos);
+}
+
 TEST_CASE("a promotion uses an empty copy of unknown age only by force") {
   LostEast lost;
   lost.copy(0).keys = 0;
