@@ -38,7 +38,8 @@ bool Router::update_flags() {
   table.awaits_configuration_from = parts_.shared.reconciler.holds_clients_from();
   set(table.lacks_data, local_.lacks_data() && !engine_.loading);
   set(table.is_forgotten, changes.forgotten.is_barred());
-  table.primary_is_silent = is_primary_silent(local_);  // No route depends on it.
+  // No route depends on this flag.
+  table.primary_is_silent = is_primary_silent(local_) && VSWIM_RULE(sync_from_silent_primary);
   set(table.writes_held,
       VSWIM_RULE(hold_writes) && (changes.hand_over.holds_writes() || local_.holds_writes_to_stop()));
   set(table.hands_over, changes.initiator.is_commanded());

@@ -13,7 +13,7 @@ bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, boo
 }
 
 bool is_primary_silent(const LocalNode& local) {
-  if (!local.is_replica_role() || !VSWIM_RULE(sync_from_silent_primary)) return false;
+  if (!local.is_replica_role()) return false;
   const auto* primary = local.view.member(local.log.primaryship()->node);
   return primary == nullptr || primary->health != contract::Health::ok;
 }

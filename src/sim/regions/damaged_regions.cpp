@@ -123,4 +123,26 @@ void RegionsRun::rebuild_lost_region(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
+// An unrelated cluster is created at the address of a lost primary. The remote copies must survive until they are promoted.
+void RegionsRun::create_cluster_at_lost_address(NodeIndex primary) {
+  if (world_.shards == 0) return;
+  const Region lost = region_of(primary);
+  ledger_.checks_reads = false;
+  cluster_.split(sides_[0], sides_[1]);
+  for (const auto node : sides_[lost]) cluster_.crash(node);
+  replace_server(primary);
+  cluster_.run_for(seconds(5));
+  cluster_.call(primary, {"ADDSLOTSRANGE", "0", "16383"});
+  cluster_.run_for(seconds(5));
+  cluster_.heal();
+  // The two clusters never merge, so this has to end before the checker of I20 expects one of them to give way.
+  cluster_.run_for(seconds(5) + up_to(seconds(25)));
+  cluster_.crash(primary);
+  if (!promote_until_served(1 - lost)) return;
+  for (const auto node : sides_[lost]) replace_server(node);
+  if (!settle("a new cluster at a lost address")) return;
+  ledger_.expect_writes(began_, began_ + milliseconds(500), "a new cluster at a lost address");
+  ledger_.checks_reads = true;
+}
+
 }  // namespace vswim::sim

@@ -88,9 +88,10 @@ void RegionsRun::run_single_events() {
     events.insert(events.end(), 4, &RegionsRun::lose_promoted_region_during_sync);
   }
   for (int weight = 0; has_damaged_regions() && weight < 3; ++weight)
-    events.insert(events.end(), {&RegionsRun::promote_while_newest_copy_is_down,
-                                 &RegionsRun::promote_empty_copies, &RegionsRun::promote_after_unlogged_move,
-                                 &RegionsRun::forget_promoted_region, &RegionsRun::rebuild_lost_region});
+    events.insert(events.end(),
+                  {&RegionsRun::promote_while_newest_copy_is_down, &RegionsRun::promote_empty_copies,
+                   &RegionsRun::promote_after_unlogged_move, &RegionsRun::forget_promoted_region,
+                   &RegionsRun::rebuild_lost_region, &RegionsRun::create_cluster_at_lost_address});
   if (has_third_region()) {
     events.insert(events.end(), 5, &RegionsRun::promote_two_regions);
     events.insert(events.end(), 5, &RegionsRun::return_to_unknown_promotion);

@@ -75,6 +75,7 @@ class RegionsRun {
   void replace_server(NodeIndex node);
   void forget_promoted_region(NodeIndex primary);
   void rebuild_lost_region(NodeIndex primary);
+  void create_cluster_at_lost_address(NodeIndex primary);
 
   // third_region.cpp
   void set_region(const std::vector<NodeIndex>& nodes, const char* name);
