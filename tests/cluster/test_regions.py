@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """What docs/regions.md promises, in two regions that are 80 ms apart. bench/regions.py measures the times."""
+import contextlib
 import os
 import subprocess
 import time
@@ -453,6 +454,22 @@ def test_bad_input_is_refused():
     server.call("ACL", "SETUSER", "application", "on", "nopass", "~*", "+@all", "-@admin")
     replies = server.connect().pipeline([("AUTH", "application", "any"), ("SWIM.REGION", "SWITCHOVER")])
     check_error(replies[-1], "ERR unknown subcommand", "the command is hidden from a user without @admin")
+
+
+@pytest.mark.also_on("8.0")
+@pytest.mark.parametrize("is_set", [False, True], ids=["cluster", "set"])
+def test_wait_in_a_transaction_or_script_does_not_count_a_remote_replica(is_set):
+    with TwoRegions(2, 1) as cluster:
+        cluster.form_set() if is_set else cluster.assemble()
+        cluster.wait_homes(cluster.east)
+        primary = cluster.east.primary()
+        cluster.east.replica().lose()
+        wait_until(lambda: primary.replication()["connected_slaves"] == "1", "only the remote replica is left")
+        with contextlib.closing(primary.connect(LIMIT_S)) as client:
+            equal(client.call("EVAL", "return redis.call('WAIT', 1, 0)", 0), 0, "WAIT in a script")
+            client.call("MULTI")
+            client.call("WAIT", 1, 0)
+            equal(client.call("EXEC"), [0], "WAIT in a transaction")
 
 
 if __name__ == "__main__":

@@ -58,6 +58,9 @@ bool Router::update() {
   const bool was_ok = table.cluster_ok, is_replica = local_.is_replica_role();
   gossip_.invalidate();
   node_.copy_left &= !log_.slots().owns_any();
+  table.has_remote_replicas =
+      local_.primary_here &&
+      std::ranges::any_of(local_.shard_members(), [&](const NodeId& node) { return local_.is_remote(node); });
   build_routing(
       table, view_, log_, settings_,
       {local_.primary_here, is_replica && engine_.is_replica, is_replica, parts_.disputes.yielding(),

@@ -92,7 +92,8 @@ struct RoutingTable {
   bool is_forgotten = false;  // The cluster has forgotten this node, so its data is no longer updated.
   bool primary_is_silent =
       false;  // This replica must not begin a sync, because another server may be at that address.
-  bool named_elsewhere = false;  // the shard's log names another node primary, followed already or not
+  bool has_remote_replicas = false;  // The server's own WAIT would count them, although they never take over.
+  bool named_elsewhere = false;      // the shard's log names another node primary, followed already or not
   bool handed_over =
       false;  // shutting down, and the log names another primary already: everything is redirected
   bool writes_held = false;   // primaryship is fenced for a planned hand-over: writes wait, reads go on

@@ -194,7 +194,8 @@ bool before_wait(Filter& filter, const Call& call) {
   const Arguments& words = call.arguments;
   if (filter.situation.native_replica || words.count != 3) return false;
   if (filter.refuses_to_count_replicas(call)) return true;
-  if (call.client.in_transaction && !filter.table.policy.routes_by_slot) return false;
+  if (call.client.in_transaction && !filter.table.policy.routes_by_slot && !filter.table.has_remote_replicas)
+    return false;
   if (filter.cannot_wait(call.client)) return false;  // the server can have it wait, and counts as natively
   if (positive(words[1]).value_or(0) == 0 || !positive(words[2])) return false;
   filter.replacement.order(call, Order::act, call.command.checks);
