@@ -85,7 +85,7 @@ std::string Provider::State::foreign_seed(Instant now) const {
   constexpr Duration remembered_for = seconds(30);
   if (now > last_foreign_seed.at + remembered_for) return "";
   const auto member = swim->find(last_foreign_seed.node);
-  return member && member->record.status == swim::Status::alive ? "" : last_foreign_seed.address.text();
+  return member && !swim::left_by_reset(member->record) ? "" : last_foreign_seed.address.text();
 }
 
 void Provider::State::start_join(Instant now, const contract::JoinCluster& operation) {
@@ -284,6 +284,7 @@ void Provider::State::switch_cluster(Instant now) {
 void Provider::State::replace_cluster(Instant now, const std::vector<swim::MemberUpdate>& members,
                                       const gossip::Snapshot& snapshot, Departure departure) {
   swim.emplace(settings.swim, self_record(), now, fork_rng());
+  last_foreign_seed = {};
   swim->set_seeds(settings.seeds);
   swim->merge(now, members, false);
   std::vector<Address> reachable;

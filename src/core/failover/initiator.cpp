@@ -62,6 +62,10 @@ Reply Initiator::run_command(const Arguments& arguments) {
   const auto successor =
       best_successor(local_, options.to ? members_at(local_, *options.to, true) : local_.reachable_peers(),
                      options.to.has_value());
+  if (!successor && !options.to && table_.has_remote_replicas)
+    return Reply::error(
+        "ERR FAILOVER requires connected replicas in this region. Use SWIM.REGION SWITCHOVER to move to "
+        "another one.");
   if (!successor)
     return Reply::error(options.to ? "ERR FAILOVER target HOST and PORT is not a replica."
                                    : "ERR FAILOVER requires connected replicas.");

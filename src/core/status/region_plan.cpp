@@ -208,6 +208,8 @@ void group_around_lost_successors(Cluster& cluster, const RegionMove& move) {
     if (const auto lost = shard.lost_successor()) successors.insert(*lost);
   }
   for (const auto& successor : successors) group_around_lost_successor(cluster, successor, move);
+  // Shards are numbered in this order, here as in SWIM.STATUS.
+  std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
 }
 
 }  // namespace

@@ -55,6 +55,8 @@ std::string hash_tag(const Shard& shard) {
 std::string known_ms(std::uint64_t ms) { return ms == 0 ? "null" : std::to_string(ms); }
 
 std::string copy_text(const Shard& shard, const RemoteCopy& copy) {
+  if (std::ranges::count(shard.nodes, copy.region, &Node::region) == 0)
+    return "the shard has no replica there";
   if (copy.node == nullptr) return "no server with a usable copy answers";
   const auto lag = lag_of(shard, *copy.node);
   return copy.node->address +

@@ -213,5 +213,15 @@ TEST_CASE("a seed in another cluster is reported on both sides, but the target o
   CHECK(world.result(1, world.submit(1, contract::JoinCluster{}), seconds(5)).outcome == Outcome::failed);
   CHECK(reported(1) == world.nodes[3].address.text());
   CHECK(reported(3) == world.nodes[1].address.text());
-  CHECK(world.run_until(seconds(60), [&] { return reported(1).empty() && reported(3).empty(); }));
+  SECTION("until the two stop asking each other") {
+    CHECK(world.run_until(seconds(60), [&] { return reported(1).empty() && reported(3).empty(); }));
+  }
+  SECTION("until the seed joins, even if it dies afterwards") {
+    contract::JoinCluster join{{}, {world.nodes[1].address}, true};
+    REQUIRE(world.result(3, world.submit(3, join), seconds(5)).outcome == Outcome::ok);
+    world.run_for(seconds(1));
+    CHECK(reported(3).empty());
+    world.crash(3);
+    CHECK_FALSE(world.run_until(seconds(20), [&] { return !reported(1).empty(); }));
+  }
 }
