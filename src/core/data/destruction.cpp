@@ -13,7 +13,8 @@ bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, boo
 }
 
 bool is_primary_silent(const LocalNode& local) {
-  if (!local.is_replica_role()) return false;
+  // A shard without slots has no data of its own. If its primary aborts a migration, that restarts at its address without the module.
+  if (!local.is_replica_role() || !local.log.slots().owns_any()) return false;
   const auto* primary = local.view.member(local.log.primaryship()->node);
   return primary == nullptr || primary->health != contract::Health::ok;
 }
