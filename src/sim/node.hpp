@@ -133,10 +133,12 @@ class Node {
   void write_key(const std::string& key, const std::string& value, Routed routed, Duration lasts = {});
   void propose(contract::Batch batch, const std::string& unique_value, Completed completed);
   void gossip(contract::Scope scope, contract::Batch batch, Completed completed);
-  void flush_data();   // FLUSHALL; a replica refuses
-  void shut_down();    // hands over, as a server that was asked to end, and runs on until it is crashed
-  void reconfigure();  // Applies changes of config(), as CONFIG SET does.
-  void go_on();        // it did not end after all
+  void flush_data();  // FLUSHALL; a replica refuses
+  void shut_down();   // hands over, as a server that was asked to end, and runs on until it is crashed
+  void set_wall_offset(
+      Duration offset);  // Until the next start, Unix time is this far ahead of the node's clock.
+  void reconfigure();    // Applies changes of config(), as CONFIG SET does.
+  void go_on();          // it did not end after all
   // The status is never OK for a primary that reports no replicas.
   void report_replicas() { reports_replicas_ = true; }
   bool may_end() const { return may_end_; }  // as far as Core is concerned

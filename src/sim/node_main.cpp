@@ -462,6 +462,10 @@ void Node::reconfigure() {
   });
 }
 
+void Node::set_wall_offset(Duration offset) {
+  if (alive()) core_->on_wall_clock(offset);
+}
+
 void Node::go_on() {
   if (!alive()) return;
   main_lane_.post(queue_latency(), [this] {

@@ -521,7 +521,7 @@ def test_the_status_does_not_call_a_promoted_server_unused():
         equal([status for status in statuses if "serves nothing" in status], [], "the statuses that advise emptying it")
 
 
-def test_the_region_whose_name_sorts_first_wins_every_shard_if_two_are_promoted():
+def test_the_later_of_two_promotions_wins_every_shard():
     with TwoRegions(4, 2) as cluster:
         homes, north, west = cluster.east[:2], cluster.east[2:], cluster.west
         for server in north:
@@ -534,12 +534,18 @@ def test_the_region_whose_name_sorts_first_wins_every_shard_if_two_are_promoted(
         cluster.cut()
         for home in homes:
             home.lose()
-        for name, region in (("north", north), ("west", west)):
+        for name, region in (("west", west), ("north", north)):
             move(region[0], *PROMOTE, "FORCE")
             for server, tag in zip(region, tags):
                 wait_until(lambda: server.call("SET", tag, name), f"a write in {name}", LIMIT_S)
+        for server in north:
+            server.call("CONFIG", "SET", "repl-diskless-sync-delay", 1000)
         cluster.restore()
+        for winner, loser in zip(north, west):
+            wait_until(lambda: loser.call("CLUSTER", "MYSHARDID") == winner.call("CLUSTER", "MYSHARDID"), "west joins", LIMIT_S)
+            equal(loser.call("DBSIZE"), 1, "the number of keys in west before its first sync")
         for winner, loser, tag in zip(north, west, tags):
+            winner.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
             wait_until(lambda: follows(loser, winner), "west follows north", LIMIT_S)
             equal(winner.call("GET", tag), "north", "the key")
         wait_for_status(north[0], "last dropped")

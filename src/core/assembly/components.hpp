@@ -45,7 +45,7 @@ struct Components : Services {
   Imports imports{*this, changes.offsets, changes.confirmer, slot_jobs, migrations};
   SlotTaker taker{*this, changes.offsets, slot_jobs};
   SlotGiver giver{*this, changes.offsets, slot_jobs, [this](Slot slot) { return exports.cancel(slot); }};
-  Disputes disputes{*this, changes.kinship, slot_jobs, lingering, giver};
+  Disputes disputes{*this, changes.kinship, slot_jobs, lingering, giver, changes.discarded};
   LeavingKeys leaving_keys{*this, changes.confirmer};
   ArrivingKeys arriving_keys{*this, changes.confirmer};
 

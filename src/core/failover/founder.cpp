@@ -8,7 +8,7 @@
 
 namespace vswim::core {
 
-void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
+void Founder::found(bool by_user, const std::optional<PromotionRequest>& promotion) {
   // If the winner has died before this node could join it, the founding of this node's shard still knows the slots.
   const auto* yielded = by_user ? yielded_founding(local_) : nullptr;
   const ShardId old = yielded != nullptr ? yielded->of : local_.shard();
@@ -17,7 +17,7 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
   const bool is_enabled = yielded != nullptr ? yielded->is_enabled : uses_.policy.is_enabled_as_cluster();
   uses_.policy.keep_enabled(is_enabled);
   // The saved gossip of a demoted server may be older than its demotion.
-  const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : chosen_slots.value_or(known_slots);
+  const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : promotion ? promotion->slots : known_slots;
   const auto text =
       "this node creates a new shard with the " + std::to_string(slots.count()) + " slots of the old one. ";
   out_.warn(by_user ? "failover: TAKEOVER without a majority: " + text +
@@ -28,9 +28,17 @@ void Founder::found(bool by_user, const std::optional<SlotSet>& chosen_slots) {
                           "here are dropped when the two sides reconnect");
   const auto since_ms = local_.unix_ms(std::min(now_, uses_.kinship.leaseless_since()));
   const bool was_primary = view_.primary_of(old) == local_.self();
-  const Founding founding{old,         engine_.offset, since_ms,
-                          was_primary, by_user,        version_for_takeover(local_),
-                          slots,       is_enabled,     next_attempt(local_, old)};
+  const auto ordered_ms = promotion ? promotion->unix_ms : static_cast<std::uint64_t>(local_.unix_ms(now_));
+  const Founding founding{old,
+                          engine_.offset,
+                          since_ms,
+                          was_primary,
+                          by_user,
+                          version_for_takeover(local_),
+                          slots,
+                          is_enabled,
+                          next_attempt(local_, old),
+                          by_user ? lowest_claim(local_, old, ordered_ms) : 0};
   has_founded_ = has_resumed_ = true;
   if (by_user)
     operations_.save_gossip({local_.gossip_write(intent_key(local_.self()), founding_text(founding))});
@@ -103,7 +111,7 @@ void Founder::name_first_primary() {
     }
     if (founding->by_user && is_outranked(local_, *founding) && VSWIM_RULE(takeover_concurrent))
       return uses_.restart.delay_proposals(Restart::retry_delay);
-    inherited = claim_batch(local_, founding->slots, claim_lead(local_, *founding));
+    inherited = claim_batch(local_, founding->slots, claim_lead(local_, *founding), founding->lowest_claim);
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
     std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
     // After a restart this server may have less than when it was chosen, so it does not count as elected.

@@ -26,8 +26,8 @@ class Founder : Component {
   };
   Founder(Services& services, Uses uses) : Component(services), uses_(uses) {}
 
-  // Without `chosen_slots`, the new shard gets the slots that this node knows the old one to have.
-  void found(bool by_user, const std::optional<SlotSet>& chosen_slots = {});
+  // Without a `promotion`, the new shard gets the slots that this node knows the old one to have.
+  void found(bool by_user, const std::optional<PromotionRequest>& promotion = {});
   void name_first_primary();  // of a new shard, whether it replaces another or not
   void join_winner();
   void on_facts(const NodeId& from, const status::Facts& facts);

@@ -85,7 +85,7 @@ void ManualFailover::on_message(const NodeId& from, const PromotionRequest& requ
   if (operations_.is_moving_node() || replaced_shards(local_).contains(local_.shard())) return;
   const auto reply = start(Mode::takeover);
   if (mode() == Mode::takeover) {
-    attempt_->slots = request.slots;
+    attempt_->promotion = request;
     // The sender has just tried to reach the lost region, so the time that has passed without a lease counts.
     attempt_->phase =
         Forcing{std::min(now_, uses_.kinship.leaseless_since()) + time_for_a_majority(settings_)};
@@ -186,7 +186,7 @@ void ManualFailover::step() {
     return local_.is_replica_role() ? end("failover: another node became primary meanwhile")
                                     : attempt_.reset();
   if (mode() == Mode::takeover && (majority_is_silent() || clock_.due(attempt_->deadline))) {
-    return uses_.founder.found(true, std::exchange(attempt_, std::nullopt)->slots);
+    return uses_.founder.found(true, std::exchange(attempt_, std::nullopt)->promotion);
   }
   if (is_alone) return;
   if (clock_.due(attempt_->deadline)) return end("failover: the manual failover timed out, nothing changed");

@@ -48,7 +48,7 @@ class ManualFailover : Component {
     Instant deadline;
     std::variant<Requesting, Proposing, Forcing> phase;
     Instant next_check{};
-    std::optional<SlotSet> slots{};  // for the shard that it founds
+    std::optional<PromotionRequest> promotion{};
   };
   Reply take_over_alone();
   bool is_awaiting_offer() const;

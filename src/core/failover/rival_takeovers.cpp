@@ -22,17 +22,6 @@ std::map<ShardId, Founding> live_takeovers(const LocalNode& local) {
   return takeovers;
 }
 
-constexpr std::uint32_t region_ranks = 16;
-
-// If two regions are promoted without knowing of each other, the one whose name sorts first wins in every shard.
-std::uint32_t rank_of_own_region(const LocalNode& local) {
-  std::set<std::string_view> later;
-  for (const auto& [id, member] : local.view.members()) {
-    if (local.region_of(id) > local.settings.region) later.insert(local.region_of(id));
-  }
-  return std::min(static_cast<std::uint32_t>(later.size()), region_ranks - 1);
-}
-
 }  // namespace
 
 std::string intent_key(const NodeId& node) { return "takeover-by:" + node.hex(); }
@@ -73,9 +62,25 @@ std::uint32_t next_attempt(const LocalNode& local, const ShardId& old) {
 std::uint32_t claim_lead(const LocalNode& local, const Founding& own) {
   // A region that is cut off can still move its slots, even to shards that this side has never heard of. Each move raises a claim.
   constexpr std::uint32_t unseen_moves = 1'000;
-  if (!own.by_user || local.settings.region.empty()) return own.attempt;
-  return (VSWIM_RULE(takeover_claim_lead) ? unseen_moves : 0) + own.attempt * region_ranks +
-         (VSWIM_RULE(region_one_winner) ? rank_of_own_region(local) : 0);
+  const bool may_be_promotion = own.by_user && !local.settings.region.empty();
+  return own.attempt + (may_be_promotion && VSWIM_RULE(takeover_claim_lead) ? unseen_moves : 0);
+}
+
+// The wall clock only decides which of two takeovers wins. Exactly one does, however wrong the clocks are.
+ClaimNumber lowest_claim(const LocalNode& local, const ShardId& old, std::uint64_t unix_ms) {
+  if (local.settings.region.empty() || !VSWIM_RULE(region_one_winner)) return 0;
+  ClaimNumber claim = std::min(unix_ms, claim_max / 2);
+  for (const auto& shard : local.lineage.takeovers_of(old))
+    claim = std::max(claim, next_claim(local.lineage.founding(shard)->lowest_claim));
+  return claim;
+}
+
+bool are_rival_takeovers(const LocalNode& local, const ShardId& a, const ShardId& b) {
+  const auto is_apart = [&](const ShardId& one, const ShardId& other) {
+    const auto* founding = local.lineage.founding(one);
+    return founding != nullptr && founding->by_user && !local.lineage.descends_from(one, other);
+  };
+  return is_apart(a, b) && is_apart(b, a) && local.lineage.parting(a, b) != nullptr;
 }
 
 bool is_outranked(const LocalNode& local, const Founding& own) {

@@ -20,6 +20,11 @@ std::uint32_t next_attempt(const LocalNode& local, const ShardId& old);
 // How far the new shard's claims lie above those that this node has seen, so that they also beat those of an earlier founder.
 std::uint32_t claim_lead(const LocalNode& local, const Founding& own);
 
+// With regions, the claims of a takeover begin at the time of the command. So the later of two promotions wins in every shard.
+ClaimNumber lowest_claim(const LocalNode& local, const ShardId& old, std::uint64_t unix_ms);
+
+// Whether users have founded both shards in place of a common ancestor, and neither in place of the other.
+bool are_rival_takeovers(const LocalNode& local, const ShardId& a, const ShardId& b);
 // Of several takeovers that run at the same time, only the latest attempt with the newest data may serve.
 bool is_outranked(const LocalNode& local, const Founding& own);
 // A user repeats a takeover if its founder fails before it serves. Returns the shard that has resulted from that.

@@ -52,7 +52,9 @@ constexpr Overloaded layout{
       auto& asked = m.request;
       return io("position", asked.shard, asked.session, asked.sent_us, asked.history, m.offset, m.revision);
     },
-    [](auto& io, Is<PromotionRequest> auto& m) { return io("promote!", m.shard, OrDash{m.slots}); },
+    [](auto& io, Is<PromotionRequest> auto& m) {
+      return io("promote!", m.shard, OrDash{m.slots}, m.unix_ms);
+    },
     [](auto& io, Is<LinkQuestion> auto& m) { return io("link?", m.shard); },
     [](auto& io, Is<LinkAnswer> auto& m) {
       return io("link", m.shard, m.offset, OrDash{m.history}, OrDash{m.link});

@@ -150,6 +150,7 @@ struct PositionResponse {  // from a primary with a lease
 struct PromotionRequest {  // SWIM.REGION PROMOTE asks a replica for a takeover with these slots.
   ShardId shard;
   SlotSet slots;
+  std::uint64_t unix_ms = 0;  // This is when the user gave the command, so it is the same for all shards.
 };
 using CoreMessage =
     std::variant<OffsetQuestion, OffsetAnswer, RestartNotice, RestartAnswer, ClaimQuestion, ClaimAnswer,

@@ -18,10 +18,12 @@ contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const
   return batch;
 }
 
-contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots, std::uint32_t lead) {
+contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots, std::uint32_t lead,
+                            ClaimNumber lowest) {
   return slot_batch(local, slots, [&](Slot slot, const SlotEntry& entry) {
     if (state_owns(entry.state)) return entry;
-    return SlotEntry{SlotState::active, next_claim(std::max(local.claim_seen(slot), entry.claim) + lead), {}};
+    const ClaimNumber above_known = next_claim(std::max(local.claim_seen(slot), entry.claim) + lead);
+    return SlotEntry{SlotState::active, std::max(above_known, lowest), {}};
   });
 }
 
@@ -35,6 +37,13 @@ SlotSet slots_where(const LocalNode& local, const SlotSet& among,
 SlotSet with_keys(const LocalNode& local, SlotSet slots) {
   for (const Slot slot : slot_list(slots)) slots[slot] = local.counts.keys[slot] != 0;
   return slots;
+}
+
+std::uint64_t count_keys(const LocalNode& local, const SlotSet& slots) {
+  if (!local.table.policy.counts_keys_by_slot) return slots.any() ? local.engine.report.keys : 0;
+  std::uint64_t keys = 0;
+  for (const Slot slot : slot_list(slots)) keys += local.counts.keys[slot];
+  return keys;
 }
 
 std::vector<Slot> slot_list(const SlotSet& slots) {

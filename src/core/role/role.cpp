@@ -24,7 +24,10 @@ std::uint64_t term_of_data(const LocalNode& local) {
 // ---- what the engine has ----
 
 void Role::tell_copy_of_ancestry(const ShardId& shard) {
-  node_.copy.on_ancestry(copy_.owner() && local_.lineage.descends_from(shard, *copy_.owner()));
+  const auto& owner = copy_.owner();
+  node_.copy.on_ancestry(
+      owner && *owner != shard &&
+      (local_.lineage.descends_from(shard, *owner) || successor_of(local_, *owner) == shard));
 }
 
 // A node with a lease hears of a new primary at once. One that had none for longer than an election takes may have missed a term.

@@ -1,5 +1,6 @@
 #include "core/slots/disputes.hpp"
 
+#include "core/failover/rival_takeovers.hpp"
 #include "core/node/slot_batch.hpp"
 #include "core/views/join_review.hpp"
 
@@ -28,8 +29,13 @@ bool is_handed_over(const SlotEntry& entry) { return entry.state == SlotState::h
 }  // namespace
 
 Disputes::Disputes(Services& services, const Kinship& kinship, SlotJobs& jobs, Lingering& lingering,
-                   const SlotGiver& giver)
-    : Component(services), kinship_(kinship), jobs_(jobs), lingering_(lingering), giver_(giver) {
+                   const SlotGiver& giver, DiscardedWrites& discarded)
+    : Component(services),
+      kinship_(kinship),
+      jobs_(jobs),
+      lingering_(lingering),
+      giver_(giver),
+      discarded_(discarded) {
   jobs_.observe([this](const SlotJob& job) {
     out_.invalidate_routing((yielding_ & job.remove).any());
     yielding_ &= ~job.remove;
@@ -54,6 +60,13 @@ void Disputes::give_up(SlotJob job, const ShardId& winner) {
     out_.note(NoteLevel::debug, "slots " + slots + " went" + to);
   }
   jobs_.add(std::move(job));
+}
+
+void Disputes::give_way(const SlotJob& lost) {
+  if (lost.remove.none() || successor_of(local_, local_.shard())) return;
+  discarded_.report_keys(lost.remove, lost.keys_only_here, *lost.lost_to,
+                         "the other shard has the higher claim");
+  operations_.save_gossip({local_.gossip_write(successor_key(local_.shard()), lost.lost_to->hex())});
 }
 
 // Slots that were promised to that shard and have no keys here need no response, because nothing is served or dropped. This
@@ -113,6 +126,7 @@ void Disputes::on_message(const NodeId& from, const ClaimAnswer& response) {
       !kinship_.claims_count(from))
     return;
   SlotJob dropped{.lost_to = response.shard}, kept;
+  SlotSet only_here;
   for (const auto& [range, claim] : response.held) {
     for (Slot slot = range.first; slot <= range.last; ++slot) {
       const auto& entry = log_.slots().at(slot);
@@ -121,11 +135,14 @@ void Disputes::on_message(const NodeId& from, const ClaimAnswer& response) {
       const bool keeps_keys =
           (entry.state == SlotState::migrating || is_handed_over(entry)) && !giver_.given_with_keys()[slot];
       (keeps_keys ? kept : dropped).remove.set(slot);
-      if (!keeps_keys && entry.state != SlotState::fenced) dropped.keys_only_here += local_.counts.keys[slot];
+      if (!keeps_keys && entry.state != SlotState::fenced) only_here.set(slot);
     }
   }
-  // A set does not count the keys of each slot.
-  if (!table_.policy.counts_keys_by_slot) dropped.keys_only_here = engine_.keys;
+  dropped.keys_only_here = count_keys(local_, only_here);
+  // The servers of a takeover that has lost everything to another one join that one, and keep their data until they have synced.
+  if (dropped.remove == log_.slots().owned() && are_rival_takeovers(local_, local_.shard(), response.shard) &&
+      VSWIM_RULE(takeover_loser_keeps_data))
+    return give_way(dropped);
   lingering_.add(dropped.remove | kept.remove);
   give_up(std::move(dropped), response.shard);
   give_up(std::move(kept), response.shard);

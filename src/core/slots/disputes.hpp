@@ -3,6 +3,7 @@
 // serving. Claims on empty slots yield to a cluster that this node joins.
 #pragma once
 
+#include "core/data/discarded_writes.hpp"
 #include "core/failover/kinship.hpp"
 #include "core/slots/lingering.hpp"
 #include "core/slots/slot_giver.hpp"
@@ -12,7 +13,7 @@ namespace vswim::core {
 class Disputes : Component {
  public:
   Disputes(Services& services, const Kinship& kinship, SlotJobs& jobs, Lingering& lingering,
-           const SlotGiver& giver);
+           const SlotGiver& giver, DiscardedWrites& discarded);
 
   void step(bool has_routing_changed);
   void on_message(const NodeId& from, const ClaimQuestion& request);
@@ -25,12 +26,14 @@ class Disputes : Component {
 
  private:
   void give_up(SlotJob job, const ShardId& winner);
+  void give_way(const SlotJob& lost);
   SlotSet clear_promised(const ShardId& taker, const SlotSet& slots);
 
   const Kinship& kinship_;
   SlotJobs& jobs_;
   Lingering& lingering_;
   const SlotGiver& giver_;
+  DiscardedWrites& discarded_;
   Instant next_request_ = Instant::never(), join_deadline_ = Instant::never();
   SlotSet yielding_, reported_;
 };

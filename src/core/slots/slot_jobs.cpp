@@ -167,9 +167,8 @@ void SlotJobs::drop_lost_keys() {
   if (!local_.primary_here || !VSWIM_RULE(lost_keys)) return;
   const auto lost = with_keys(local_, log_.slots().where(is_lost));
   if (!std::exchange(has_checked_files_, true) && lost.any()) {
-    std::uint64_t keys = 0;
-    for (const Slot slot : slot_list(lost)) keys += local_.counts.keys[slot];
-    discarded_.report_keys(lost, keys, local_.owner_of(slot_list(lost).front()).value_or(local_.shard()),
+    discarded_.report_keys(lost, count_keys(local_, lost),
+                           local_.owner_of(slot_list(lost).front()).value_or(local_.shard()),
                            "they were loaded from a file that is older than the move of these slots");
   }
   drop_slots(local_, out_, lost);

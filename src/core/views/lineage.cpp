@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "core/registers/claims.hpp"
 #include "core/registers/record_codec.hpp"
 
 namespace vswim::core {
@@ -23,7 +24,8 @@ constexpr std::tuple fields{Field{"of", &Founding::of, id<ShardId>, Rule::requir
                             Field{"version", &Founding::version, version(), Rule::lenient},
                             Field{"slots", &Founding::slots, slot_list, Rule::lenient},
                             Field{"enabled", &Founding::is_enabled, flag()},
-                            Field{"attempt", &Founding::attempt, number(UINT16_MAX), Rule::lenient}};
+                            Field{"attempt", &Founding::attempt, number(UINT16_MAX), Rule::lenient},
+                            Field{"claim", &Founding::lowest_claim, number(claim_max), Rule::lenient}};
 }  // namespace founding_record
 
 }  // namespace

@@ -32,6 +32,7 @@ struct Founding {
   bool is_enabled = false;  // by CLUSTER ENABLE
   std::uint32_t attempt =
       0;  // It is above that of each earlier takeover of the same shard that the founder knew of.
+  std::uint64_t lowest_claim = 0;  // With regions, this orders takeovers that do not know of each other.
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 

@@ -95,6 +95,7 @@ void RegionsRun::run_single_events() {
   if (has_third_region()) {
     events.insert(events.end(), 5, &RegionsRun::promote_two_regions);
     events.insert(events.end(), 5, &RegionsRun::return_to_unknown_promotion);
+    events.insert(events.end(), 5, &RegionsRun::lose_winner_before_sync);
   }
   for (const auto end = cluster_.now() + settings_.safety;
        cluster_.now() < end && cluster_.oracle().violations.empty();) {

@@ -80,8 +80,10 @@ class RegionsRun {
   // third_region.cpp
   void set_region(const std::vector<NodeIndex>& nodes, const char* name);
   std::array<std::vector<NodeIndex>, 2> split_off_third_region(NodeIndex primary);
+  bool promote_both(std::array<std::vector<NodeIndex>, 2>& regions, Region lost);
   void promote_two_regions(NodeIndex primary);
   void return_to_unknown_promotion(NodeIndex primary);
+  void lose_winner_before_sync(NodeIndex primary);
 
   NodeIndex any_of(const std::vector<NodeIndex>& nodes) { return nodes[rng_.below(nodes.size())]; }
   Duration up_to(Duration longest) {

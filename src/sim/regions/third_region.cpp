@@ -6,12 +6,11 @@ namespace vswim::sim {
 void RegionsRun::set_region(const std::vector<NodeIndex>& nodes, const char* name) {
   for (const auto node : nodes) {
     cluster_.node(node).config().region = name;
-    cluster_.node(node).reconfigure();
+    if (cluster_.node(node).alive()) cluster_.node(node).reconfigure();
   }
 }
 
-// Moves all homes to the region of `primary`. Returns the servers that stay in the other region, and those of the new one, whose
-// name sorts first.
+// Moves all homes to the region of `primary`. Returns the servers that stay in the other region, and those of the new one.
 std::array<std::vector<NodeIndex>, 2> RegionsRun::split_off_third_region(NodeIndex primary) {
   cluster_.call(primary, {"REGION", "SWITCHOVER"});
   settle("a switchover");
@@ -25,29 +24,61 @@ std::array<std::vector<NodeIndex>, 2> RegionsRun::split_off_third_region(NodeInd
   return {second, third};
 }
 
-// The two remaining regions cannot reach each other, and both are promoted. The same one must win in every shard.
-void RegionsRun::promote_two_regions(NodeIndex primary) {
-  const Region lost = region_of(primary);
-  auto regions = split_off_third_region(primary);
-  const auto winners = regions[1];
+// The home is lost, the two remaining regions cannot reach each other, and both are promoted. Afterwards, `regions` ends with the one
+// that was promoted later. The servers that get the commands have correct wall clocks.
+bool RegionsRun::promote_both(std::array<std::vector<NodeIndex>, 2>& regions, Region lost) {
   for (const auto node : sides_[lost]) cluster_.crash(node);
   cluster_.split(regions[0], regions[1]);
   if (rng_.below(2) == 0) std::swap(regions[0], regions[1]);
   for (const auto& region : regions) {
     cluster_.run_for(up_to(seconds(15)));
-    promote_with_force_if_needed(any_of(region), lost);
+    const NodeIndex coordinator = any_of(region);
+    auto& node = cluster_.node(coordinator);
+    node.set_wall_offset(seconds(1'800'000'000) + (cluster_.now() - WorldTime{}) -
+                         (node.clock_now() - Instant{}));
+    promote_with_force_if_needed(coordinator, lost);
     if (!cluster_.wait_until([&] { return served_slots(region) == core::slot_count; }, seconds(10)))
-      return violate("liveness", "slots stay down after a promotion in one of two regions");
+      violate("liveness", "slots stay down after a promotion in one of two regions");
+    node.set_wall_offset({});
   }
+  return cluster_.oracle().violations.empty();
+}
+
+// Of two promoted regions, the later one must win in every shard.
+void RegionsRun::promote_two_regions(NodeIndex primary) {
+  const Region lost = region_of(primary), other = 1 - lost;
+  auto regions = split_off_third_region(primary);
+  if (!promote_both(regions, lost)) return;
   cluster_.run_for(up_to(seconds(5)));
   cluster_.heal();
   cluster_.run_for(seconds(30));
-  if (served_slots(winners) != core::slot_count)
-    return violate("I37", "the wrong one of two promoted regions has won a shard");
-  if (served_slots(sides_[1 - lost]) != core::slot_count)
-    return violate("I20", "two promoted regions keep serving");
-  set_region(winners, region_names[1 - lost]);
+  if (served_slots(regions[1]) != core::slot_count)
+    return violate("I37", "the earlier of two promotions has won a shard");
+  if (served_slots(regions[0]) != 0) return violate("I20", "two promoted regions keep serving");
+  set_region(sides_[other], region_names[other]);
   ledger_.checks_reads = settle("the promotion of two regions");
+}
+
+// The winner of two promotions is lost before the other region has synced with it. That region must still have its own data.
+void RegionsRun::lose_winner_before_sync(NodeIndex primary) {
+  const Region lost = region_of(primary), other = 1 - lost;
+  auto regions = split_off_third_region(primary);
+  const WorldTime replicated = cluster_.now() - seconds(1);
+  if (!promote_both(regions, lost)) return;
+  const auto& [losers, winners] = regions;
+  cluster_.heal();
+  for (const auto from : winners) {
+    for (const auto to : losers) cluster_.network().delay_replication(from, to, cluster_.now() + seconds(40));
+  }
+  cluster_.run_for(seconds(15) + up_to(seconds(10)));
+  for (const auto node : winners) cluster_.crash(node);
+  cluster_.run_for(seconds(15));
+  cluster_.call(losers.front(),
+                {"REGION", "PROMOTE", "FROM", cluster_.node(winners.front()).config().region, "FORCE"});
+  cluster_.run_for(seconds(10));
+  ledger_.expect_writes(began_, replicated, "the loss of a winner before its first sync");
+  set_region(sides_[other], region_names[other]);
+  ledger_.checks_reads = settle("the loss of a winner before its first sync");
 }
 
 // The promoted region is lost too. The former home returns and serves, because it cannot reach the third region, which knows of the

@@ -158,7 +158,7 @@ TEST_CASE("Core messages survive the way there and back") {
                                              FailoverWish{shard},
                                              PositionRequest{shard, 7, 9, "history"},
                                              PositionResponse{{shard, 7, 9, "history"}, 11, 13},
-                                             PromotionRequest{shard, SlotSet(5)},
+                                             PromotionRequest{shard, SlotSet(5), 7},
                                              LinkAnswer{shard, 9, "abc", "::1:6379"},
                                              LinkAnswer{shard, 0, "", ""}};
   for (const auto& message : messages) {

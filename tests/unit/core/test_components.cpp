@@ -156,7 +156,8 @@ TEST_CASE("a server sends its grant only after it has committed it, and grants n
   settings.shards = 3;
   MovablePrimary server{settings};
   const SlotGiver giver{server.services, server.changes.offsets, server.jobs, {}};
-  Disputes disputes{server.services, server.changes.kinship, server.jobs, server.lingering, giver};
+  Disputes disputes{server.services, server.changes.kinship,  server.jobs, server.lingering,
+                    giver,           server.changes.discarded};
   const Newcomer newcomer{server.services, server.changes, server.jobs, disputes};
   Dealing dealing{server.services, server.policy, newcomer, server.jobs};
   const auto request_of = [&](std::uint8_t dealer) {
