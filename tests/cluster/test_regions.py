@@ -456,6 +456,21 @@ def test_bad_input_is_refused():
     check_error(replies[-1], "ERR unknown subcommand", "the command is hidden from a user without @admin")
 
 
+def test_draining_keeps_the_last_copy_of_a_region_while_its_replacement_is_down():
+    with TwoRegions(3, 2).form_set() as data_set:
+        data_set.wait_homes(data_set.east)
+        primary, (draining, replacement) = data_set.east.primary(), data_set.west
+        wait_until(lambda: primary.call("SET", "key", "value"), "a write")
+        wait_until(lambda: draining.call("GET", "key"), "the write is replicated")
+        replacement.lose()
+        draining.call("CONFIG", "SET", "swim.drain", "yes")
+        time.sleep(12)  # A server that may leave does so after 5 s.
+        equal(draining.call("DBSIZE"), 1, "the number of keys in west")
+        replacement.start()
+        wait_until(lambda: "so this server leaves it" in draining.log(), "the drained server leaves", LIMIT_S)
+        equal(replacement.call("GET", "key"), "value", "the key")
+
+
 @pytest.mark.also_on("8.0")
 @pytest.mark.parametrize("is_set", [False, True], ids=["cluster", "set"])
 def test_wait_in_a_transaction_or_script_does_not_count_a_remote_replica(is_set):

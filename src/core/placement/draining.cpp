@@ -8,16 +8,15 @@ namespace vswim::core {
 
 namespace {
 
-// A region keeps a copy unless all of it is drained. The home of a set also keeps swim.replicas replicas, because a set does not
-// count its remote ones in that setting.
+// A region keeps a copy unless all of it is drained, which includes its servers that are down. The home of a set also keeps
+// swim.replicas replicas, because a set does not count its remote ones in that setting.
 bool is_needed_in_its_region(const LocalNode& local, const std::vector<NodeId>& remaining) {
   if (local.settings.region.empty()) return false;
   const auto is_near = [&](const NodeId& node) {
     return !regions_differ(local.settings.region, local.region_of(node));
   };
   const auto stays_near = [&](const auto& one) {
-    return is_near(one.first) && local.view.is_alive(one.first) && !local.is_draining(one.first) &&
-           !local.says(one.first, &NodeInfo::arbiter);
+    return is_near(one.first) && !local.is_draining(one.first) && !local.says(one.first, &NodeInfo::arbiter);
   };
   const auto copies = std::ranges::count_if(remaining, is_near);
   if (local.table.policy.has_one_shard && !local.is_remote(local.self()))
