@@ -141,7 +141,7 @@ void Disputes::on_message(const NodeId& from, const ClaimAnswer& response) {
   dropped.keys_only_here = count_keys(local_, only_here);
   // The servers of a takeover that has lost everything to another one join that one, and keep their data until they have synced.
   if (dropped.remove == log_.slots().owned() && are_rival_takeovers(local_, local_.shard(), response.shard) &&
-      VSWIM_RULE(takeover_loser_keeps_data))
+      VSWIM_RULE(region_loser_keeps_data))
     return give_way(dropped);
   lingering_.add(dropped.remove | kept.remove);
   give_up(std::move(dropped), response.shard);
