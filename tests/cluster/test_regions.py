@@ -456,6 +456,24 @@ def test_bad_input_is_refused():
     check_error(replies[-1], "ERR unknown subcommand", "the command is hidden from a user without @admin")
 
 
+def test_the_only_remote_replica_with_a_link_does_not_move_to_another_shard():
+    with TwoRegions(2, 2) as cluster:
+        (donor, other), west = cluster.east, cluster.west
+        for server in west:
+            server.config["cluster-allow-replica-migration"] = "no"
+        cluster.assemble([donor, *west], [other])
+        broken, current = sorted(west, key=lambda server: server.id())  # The plan chooses the higher id.
+        wait_until(lambda: all(follows(server, donor) for server in west), "both replicas are in sync", LIMIT_S)
+        broken.call("CONFIG", "SET", "masterauth", "wrong")
+        broken.call("CLIENT", "KILL", "TYPE", "MASTER")
+        time.sleep(4)  # A replica reports that it has no link after two leases.
+        current.call("CONFIG", "SET", "cluster-allow-replica-migration", "yes")
+        time.sleep(20)  # A spare replica moves after 15 s.
+        check(follows(current, donor), "the only current copy has moved")
+        broken.call("CONFIG", "SET", "masterauth", "")
+        wait_until(lambda: follows(current, other), "the replica moves once it is spare", LIMIT_S)
+
+
 def test_draining_keeps_the_last_copy_of_a_region_while_its_replacement_is_down():
     with TwoRegions(3, 2).form_set() as data_set:
         data_set.wait_homes(data_set.east)

@@ -129,7 +129,13 @@ bool ReplicaMigration::may_leave(const NodeId& node) const {
   // A replica that never takes over is a copy, but it confirms no writes.
   const bool any_copy_counts = settings_.shards != 0 && settings_.confirming_replicas == 0;
   const bool is_needed_elsewhere = remote_place_of(local_, node).has_value();
-  const auto remaining = std::ranges::count_if(local_.reachable_peers(), [&](const NodeId& peer) {
+  const auto peers = local_.reachable_peers();
+  const auto is_current_neighbor = [&](const NodeId& peer) {
+    return peer != node && local_.region_of(peer) == local_.region_of(node) &&
+           !local_.says(peer, &NodeInfo::lacks_link);
+  };
+  if (is_needed_elsewhere && std::ranges::none_of(peers, is_current_neighbor)) return false;
+  const auto remaining = std::ranges::count_if(peers, [&](const NodeId& peer) {
     const auto* info = view_.info(peer);
     return peer != node && info != nullptr && !info->draining && info->health == "online" &&
            (view_.offset(peer).value_or(OffsetRegister{}).may_stand ||
