@@ -287,12 +287,15 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
                     (!cluster.policy.presents_cluster ? "replica-priority 100 " : "") +
                     "cluster-replica-no-failover no");
     case Cause::replica_refuses: return remedy_of_refusal(cluster, finding, *finding.nodes.front());
-    case Cause::no_recent_copy:
-      if (replicas(shard, true).empty()) return remedy_of_lost_replicas(cluster, shard);
-      return "wait for the sync of " + list(replicas(shard, true)) +
+    case Cause::no_recent_copy: {
+      auto at_home = replicas(shard, true);
+      std::erase_if(at_home, [](const Node* node) { return node->is_remote; });
+      if (at_home.empty()) return remedy_of_lost_replicas(cluster, shard);
+      return "wait for the sync of " + list(at_home) +
              "; if the sync keeps restarting, lift the primary's output buffer limit: " +
              at(*shard.primary(), "CONFIG SET client-output-buffer-limit \"replica 0 0 0\"") +
              "; otherwise the log of the replica says what is wrong";
+    }
     case Cause::no_witness:
       if (others_are_there(cluster, shard)) return vote_moves;
       if (cluster.policy.has_one_shard)
