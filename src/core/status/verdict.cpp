@@ -300,9 +300,7 @@ bool Cluster::hears(const NodeId& id) const {
 
 bool Cluster::has_replacement(const Node& node) const {
   const auto is_in_its_place = [&](const Node& other) {
-    const bool has_same_name =
-        !node.hostname.empty() && other.hostname == node.hostname && other.bus_port == node.bus_port;
-    return &other != &node && other.facts && (other.address == node.address || has_same_name);
+    return &other != &node && other.facts && other.address == node.address;
   };
   return std::ranges::any_of(
       shards, [&](const Shard& shard) { return std::ranges::any_of(shard.nodes, is_in_its_place); });
