@@ -42,6 +42,7 @@ std::optional<NodeId> Election::lost_primary() const {
 void Election::begin(const NodeId& lost) {
   if (std::exchange(s_.deposed, lost) != lost) {
     s_.turns = 0;
+    s_.deposed_at = now_;
     const char* what = view_.is_peer(lost) ? " detected as failed" : " was removed";
     out_.notice("failover: primary " + local_.name_of(lost) +
                 (uses_.eligibility.has_challenged(lost) ? " restarted" : what));
@@ -160,14 +161,16 @@ void Election::step() {
   const Instant since = exchanging->since;
   if (copy_.is_as_loaded() && peer_is_loading_files(local_))
     exchanging->deadline = clock_.in(silence_timeout(local_, true));
-  // A replica that was cut off may still take the remote ones for failed.
+  // Remote replicas may seem to have failed because this one was cut off, or because they are frozen for a moment.
+  const Instant remote_deadline =
+      std::max(since + settings_.lease_ttl * 2, s_.deposed_at + silence_timeout(local_, false));
   const auto is_awaited = [&](const NodeId& peer) {
     if (peer == local_.self() || peer == s_.deposed || uses_.offsets.answer(peer, since) != nullptr)
       return false;
     const bool is_far = is_too_far_to_take_over(local_, peer);
     if (is_far && !uses_.eligibility.may_be_outdated()) return false;
     return (view_.is_alive(peer) && !clock_.due(exchanging->deadline)) ||
-           (is_far && !clock_.due(since + settings_.lease_ttl * 2));
+           (is_far && !clock_.due(remote_deadline));
   };
   if (std::ranges::none_of(local_.shard_members(), is_awaited)) return decide(since);
   uses_.offsets.request(since);

@@ -52,6 +52,7 @@ class Election : Component {
   struct State {
     std::variant<Idle, Exchanging, Waiting, Proposing> phase;
     std::optional<NodeId> deposed;
+    Instant deposed_at{};
     std::uint32_t turns = 0;  // that it has waited for better replicas
     contract::Revision term;
     Instant trusts_primary_until{};

@@ -103,9 +103,13 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   for (const auto& node : servers_of_ancestors(local_)) {
     if (view_.is_alive(node)) nodes.insert(node);
   }
-  // What a remote replica has responded still holds if the link fails.
-  for (const auto& [node, response] : s_.responses) {
-    if (view_.is_peer(node) && local_.is_remote(node) && VSWIM_RULE(region_restart_waits)) nodes.insert(node);
+  // A remote replica that seems to have failed may only be frozen for a moment. And what it has responded still holds if the link
+  // fails.
+  for (const auto& node : local_.shard_members()) {
+    const bool counts = s_.responses.contains(node)
+                            ? VSWIM_RULE(region_restart_waits)
+                            : !has_everything(local_) && VSWIM_RULE(region_restart_patience);
+    if (local_.is_remote(node) && counts) nodes.insert(node);
   }
   nodes.erase(local_.self());
   return {nodes.begin(), nodes.end()};

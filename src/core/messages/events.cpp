@@ -163,4 +163,6 @@ void EventRing::add(Event event) {
   if (events_.size() > events_max) events_.pop_front();
 }
 
+std::string failover_key(const ShardId& shard) { return shard_key(shard, "failover"); }
+
 }  // namespace vswim::core::status

@@ -52,7 +52,7 @@ std::string encode_event(const Event& event);
 std::optional<Event> decode_event(std::string_view text);
 
 // These gossip registers have the last failover of a shard, and the last writes that were dropped for it.
-inline std::string failover_key(const ShardId& shard) { return "shard:" + shard.hex() + ":failover"; }
+std::string failover_key(const ShardId& shard);
 inline std::string dropped_key(const ShardId& shard) { return "dropped:" + shard.hex(); }
 
 class EventRing {

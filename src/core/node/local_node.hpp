@@ -5,6 +5,7 @@
 #include "core/core.hpp"
 #include "core/node/clock.hpp"
 #include "core/node/data_copy.hpp"
+#include "core/source/lag_meter.hpp"
 #include "core/views/cluster_view.hpp"
 #include "core/views/lineage.hpp"
 #include "core/views/log_view.hpp"
@@ -14,10 +15,11 @@ namespace vswim::core {
 struct EngineState {
   EngineReport report;
   std::uint64_t reports = 0;  // how many have arrived
-  Instant reported_at{};
+  Instant reported_at{}, offset_changed_at{};
   std::optional<Instant> link_lost_at;  // of a replica, to its primary
   Instant stuck_since =
       Instant::never();  // of a replica that receives nothing, although its primary has more
+  source::LagMeter lag;  // Its samples are the offsets that the primary has gossiped.
   std::optional<KnowHistory> told;
   using Role = std::variant<std::monostate, Follow, Promote, Detach>;
   Role last_role;  // that the engine was given

@@ -44,7 +44,7 @@ std::optional<FormationWord> parse_formation(std::string_view text) {
   return dealer && number ? std::optional<FormationWord>(Granted{*dealer, *number}) : std::nullopt;
 }
 
-std::string dealt_key(const ShardId& dealer) { return "shard:" + dealer.hex() + std::string(dealt_suffix); }
+std::string dealt_key(const ShardId& dealer) { return shard_key(dealer, dealt_suffix.substr(1)); }
 
 bool tells_of_slots(std::string_view key) {
   if (key.ends_with(dealt_suffix)) return is_core_key(key);

@@ -2,6 +2,7 @@
 
 #include "core/data/destruction.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/source/server_state.hpp"
 
 namespace vswim::core {
 
@@ -41,17 +42,27 @@ void Role::tell_copy_of_primary() {
     node_.copy.on_up_to_date(local_.leased() ? local_.lease.until : Instant::long_ago());
 }
 
+void Role::track_progress(const EngineReport& report) {
+  auto& engine = node_.engine;
+  if (report.offset != engine_.offset) engine.offset_changed_at = now_;
+  const auto primary = local_.is_replica_role() ? view_.offset(log_.primaryship()->node) : std::nullopt;
+  // A primary that has restarted has another history, which says nothing about what this replica has missed.
+  const bool is_comparable = primary && primary->history == report.history;
+  const bool is_behind = is_comparable && primary->offset > report.offset;
+  const bool is_stuck = report.offset == engine_.offset && primary &&
+                        (is_comparable ? is_behind : engine.stuck_since != Instant::never());
+  engine.stuck_since = is_stuck ? std::min(engine.stuck_since, now_) : Instant::never();
+  if (report.history != engine_.history || !report.is_replica) engine.lag = {};
+  if (is_behind) engine.lag.on_sample(now_, source::stream_position(primary->history, primary->offset));
+  engine.lag.on_progress(source::stream_position(report.history, report.offset));
+}
+
 void Role::on_report(const EngineReport& report) {
   auto& engine = node_.engine;
   out_.invalidate_routing(!engine.is_known() || engine_.is_replica != report.is_replica);
   gossip_.invalidate(engine_.loading != report.loading || engine_.lacks_file != report.lacks_file ||
                      engine_.origin != report.origin || engine_.refusal != report.refusal);
-  const auto primary = local_.is_replica_role() ? view_.offset(log_.primaryship()->node) : std::nullopt;
-  // A primary that has restarted has another history, which says nothing about what this replica has missed.
-  const bool is_stuck = report.offset == engine_.offset && primary &&
-                        (primary->history == report.history ? primary->offset > report.offset
-                                                            : engine.stuck_since != Instant::never());
-  engine.stuck_since = is_stuck ? std::min(engine.stuck_since, now_) : Instant::never();
+  track_progress(report);
   engine.report = report;
   node_.copy.on_report(report);
   tell_copy_of_ancestry(local_.shard());

@@ -41,6 +41,7 @@ class Role : Component {
   void follow(const NodeId& primary);
   void follow_source(const ServerAddress& primary);
   void tell_copy_of_primary();
+  void track_progress(const EngineReport& report);
   void tell_copy_of_ancestry(const ShardId& shard);
   void begin_to_serve();
 

@@ -21,6 +21,8 @@ class LagMeter {
     return complete_at_ ? std::optional(now - *complete_at_) : std::nullopt;
   }
   Instant complete_at() const { return complete_at_.value_or(Instant::long_ago()); }
+  // The copy is known to lack a write from before this time.
+  Instant behind_since() const { return ahead_.empty() ? Instant::never() : ahead_.front().asked_at; }
 
  private:
   struct Sample {

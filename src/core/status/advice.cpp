@@ -74,7 +74,11 @@ std::string why_at_risk(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   switch (finding.cause) {
     case Cause::no_replica: return "it has no replica";
-    case Cause::replicas_failed: return "its replica " + list(replicas(shard, false)) + " is down or cut off";
+    case Cause::replicas_failed: {
+      const auto down = replicas(shard, false);
+      return down.size() == 1 ? "its replica " + list(down) + " is down or cut off"
+                              : "its replicas " + list(down) + " are down or cut off";
+    }
     case Cause::no_failover: return why_no_failover(cluster);
     case Cause::no_recent_copy: return "no replica has a copy that is recent enough";
     case Cause::no_witness:

@@ -21,9 +21,10 @@ struct Node {
   contract::Health health = contract::Health::ok;
   std::uint16_t bus_port = 0;
   bool no_failover = false, arbiter = false, draining = false;
-  bool is_remote = false;                                // It is outside of its shard's home region.
-  bool deaf = false;                                     // no datagrams come to it
-  std::optional<Facts> facts;                            // absent: it did not answer
+  bool is_remote = false;             // It is outside of its shard's home region.
+  bool deaf = false;                  // no datagrams come to it
+  std::optional<NodeId> replacement;  // That server has taken the address or the name of this one.
+  std::optional<Facts> facts;         // absent: it did not answer
   std::vector<std::string> modules, modules_in_cluster;  // as in Settings
   bool never_takes_over() const { return no_failover || is_remote; }
   bool failed() const { return health == contract::Health::fail; }
@@ -68,6 +69,7 @@ struct Cluster {
 
   const Node* find(const NodeId& id) const;
   const Shard* find(const ShardId& id) const;
+  void sort_shards();  // They are numbered in this order.
   SlotSet unowned() const;
   std::vector<const Node*> silent() const;       // did not answer the one that was asked
   bool hears(const NodeId& id) const;            // it did

@@ -3,6 +3,7 @@
 #include "base/text.hpp"
 #include "core/failover/rival_takeovers.hpp"
 #include "core/formation/places.hpp"
+#include "core/node/peers.hpp"
 #include "core/node/slot_batch.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/status/lost_successor.hpp"
@@ -84,6 +85,7 @@ Node node_of(const Components& c, const contract::Member& member, const ToldHeal
   node.zone = endpoint.zone;
   node.region = c.local.region_of(member.id);
   node.health = health.of(member);
+  if (member.health != contract::Health::ok) node.replacement = replacement_of(c.local, member);
   node.name = info == nullptr ? "" : info->human_name;
   node.no_failover = info != nullptr && info->no_failover;
   if (info != nullptr) {
@@ -139,6 +141,8 @@ void add_region_facts(const Components& c, Facts& facts) {
   facts.arriving_slots |= active & ~facts.complete_slots;
   if (const auto* yielded = yielded_founding(c.local)) facts.complete_slots = yielded->slots;
   if (!c.local.primary_here) facts.occupied_slots = with_keys(c.local, ~facts.complete_slots);
+  facts.unchanged_ms =
+      static_cast<std::uint64_t>((c.local.clock.now - c.local.engine.offset_changed_at).ms());
   facts.home = c.local.home_of(c.local.shard());
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }
@@ -358,7 +362,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     add_home(c.local, shard);
     cluster.shards.push_back(std::move(shard));
   }
-  std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
+  cluster.sort_shards();
   add_replaced_servers(cluster);
   if (auto warning = foreign_seed_warning(cluster)) cluster.warnings.push_back(std::move(*warning));
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));

@@ -124,8 +124,11 @@ bool is_much_newer(const Facts& other, const Facts& chosen) {
   if (!other.has_copy) return false;
   // A copy from before a takeover has no version in this shard.
   if (!chosen.version.known()) return other.version.known() && other.keys > 0;
+  // An age is only an upper bound. It grows while the cluster bus is cut, even if replication goes on.
+  const auto age_ms =
+      VSWIM_RULE(region_newer_without_bus) ? std::min(other.age_ms, other.unchanged_ms) : other.age_ms;
   return supersedes(other.version, chosen.version) &&
-         (chosen.age_ms == 0 || other.age_ms + tolerance_ms < chosen.age_ms);
+         (chosen.age_ms == 0 || age_ms + tolerance_ms < chosen.age_ms);
 }
 
 std::string newer_copy(const Shard& shard, const Node& successor, const RegionMove& move) {
@@ -208,8 +211,7 @@ void group_around_lost_successors(Cluster& cluster, const RegionMove& move) {
     if (const auto lost = shard.lost_successor()) successors.insert(*lost);
   }
   for (const auto& successor : successors) group_around_lost_successor(cluster, successor, move);
-  // Shards are numbered in this order, here as in SWIM.STATUS.
-  std::ranges::stable_sort(cluster.shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
+  cluster.sort_shards();
 }
 
 }  // namespace

@@ -300,10 +300,14 @@ bool Cluster::hears(const NodeId& id) const {
 
 bool Cluster::has_replacement(const Node& node) const {
   const auto is_in_its_place = [&](const Node& other) {
-    return &other != &node && other.facts && other.address == node.address;
+    return &other != &node && other.facts && (other.address == node.address || other.id == node.replacement);
   };
   return std::ranges::any_of(
       shards, [&](const Shard& shard) { return std::ranges::any_of(shard.nodes, is_in_its_place); });
+}
+
+void Cluster::sort_shards() {
+  std::ranges::stable_sort(shards, {}, [](const Shard& shard) { return shard.slots._Find_first(); });
 }
 
 SlotSet Cluster::unowned() const {

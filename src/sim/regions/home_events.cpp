@@ -165,13 +165,34 @@ void RegionsRun::outdate_home(NodeIndex primary) {
   if (settle("an outdated home")) ledger_.expect_writes(began_, replicated, "an outdated home");
 }
 
-// The servers of a shard's home come back with older files.
+// The replicas at home receive the writes at half their rate, until the primary fails.
+void RegionsRun::slow_down_home(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  const auto home = members(shard, region_of(primary));
+  const WorldTime start = cluster_.now();
+  for (; cluster_.now() < start + seconds(16); cluster_.run_for(milliseconds(100))) {
+    for (const auto replica : home)
+      cluster_.network().delay_replication(primary, replica, cluster_.now() + (cluster_.now() - start));
+  }
+  const WorldTime replicated = cluster_.now() - seconds(1);
+  cluster_.crash(primary);
+  cluster_.isolate(primary);  // The writes that are still on their way are lost.
+  recover_home(shard, region_of(primary));
+  cluster_.run_for(seconds(2));
+  if (settle("a slow home")) ledger_.expect_writes(began_, replicated, "a slow home");
+}
+
+// The servers of a shard's home come back with older files. With slow links, its remote replicas are frozen meanwhile.
 void RegionsRun::restart_home(NodeIndex primary) {
   const ShardId shard = cluster_.shard_of(primary);
   const auto home = members(shard, region_of(primary));
   const WorldTime crashed = cluster_.now();
   for (const auto node : home) cluster_.crash(node);
   cluster_.run_for(milliseconds(100) + up_to(seconds(2)));
+  if (has_slow_links()) {
+    const Duration frozen = up_to(seconds(4));
+    for (const auto node : members(shard, 1 - region_of(primary))) cluster_.stop(node, frozen);
+  }
   StartOptions older;
   older.exact_data = false;
   for (const auto node : home) cluster_.restart(node, older);

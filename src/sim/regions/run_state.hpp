@@ -32,6 +32,7 @@ class RegionsRun {
   bool has_hurried_operator() const { return settings_.seed % 8 == 3; }
   bool loses_both_regions() const { return settings_.seed % 16 == 7; }
   bool has_damaged_regions() const { return settings_.seed % 16 == 9; }
+  bool has_slow_links() const { return settings_.seed % 16 == 10; }
   bool has_third_region() const { return settings_.seed % 16 == 15; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
@@ -57,6 +58,7 @@ class RegionsRun {
   void lose_new_home(NodeIndex primary);
   void recover_home(const ShardId& shard, Region home);
   void outdate_home(NodeIndex primary);
+  void slow_down_home(NodeIndex primary);
   void restart_home(NodeIndex primary);
 
   // promotions.cpp
@@ -84,6 +86,7 @@ class RegionsRun {
   void promote_two_regions(NodeIndex primary);
   void return_to_unknown_promotion(NodeIndex primary);
   void lose_winner_before_sync(NodeIndex primary);
+  void promote_beside_newer_region(NodeIndex primary);
 
   NodeIndex any_of(const std::vector<NodeIndex>& nodes) { return nodes[rng_.below(nodes.size())]; }
   Duration up_to(Duration longest) {

@@ -6,7 +6,7 @@ namespace vswim::sim {
 void RegionsRun::set_region(const std::vector<NodeIndex>& nodes, const char* name) {
   for (const auto node : nodes) {
     cluster_.node(node).config().region = name;
-    if (cluster_.node(node).alive()) cluster_.node(node).reconfigure();
+    cluster_.node(node).reconfigure();
   }
 }
 
@@ -79,6 +79,28 @@ void RegionsRun::lose_winner_before_sync(NodeIndex primary) {
   ledger_.expect_writes(began_, replicated, "the loss of a winner before its first sync");
   set_region(sides_[other], region_names[other]);
   ledger_.checks_reads = settle("the loss of a winner before its first sync");
+}
+
+// The home is cut off from the second region, and only replication reaches the third. A promotion of the second region would
+// overwrite the newer copies in the third.
+void RegionsRun::promote_beside_newer_region(NodeIndex primary) {
+  const Region lost = region_of(primary), other = 1 - lost;
+  const auto [second, third] = split_off_third_region(primary);
+  cluster_.split(sides_[lost], second);
+  for (const auto from : sides_[lost]) {
+    for (const auto to : third) cluster_.network().set_extra_loss(from, to, 1'000'000);
+  }
+  cluster_.run_for(seconds(3) + up_to(seconds(5)));
+  const WorldTime replicated = cluster_.now() - milliseconds(500);
+  for (const auto node : sides_[lost]) cluster_.crash(node);
+  cluster_.run_for(seconds(2) + up_to(seconds(10)));
+  cluster_.call(any_of(second), {"REGION", "PROMOTE", "FROM", region_names[lost]});
+  cluster_.run_for(seconds(5));
+  if (served_slots(second) == 0) promote_with_force_if_needed(any_of(third), lost);
+  cluster_.run_for(seconds(10));
+  set_region(third, region_names[other]);
+  ledger_.checks_reads = settle("a promotion beside a newer region");
+  ledger_.expect_writes(began_, replicated, "a promotion beside a newer region");
 }
 
 // The promoted region is lost too. The former home returns and serves, because it cannot reach the third region, which knows of the
