@@ -1,5 +1,7 @@
 #include "core/failover/manual_failover.hpp"
 
+#include <utility>
+
 #include "core/failover/rival_takeovers.hpp"
 #include "core/node/peers.hpp"
 
@@ -17,6 +19,18 @@ bool is_ahead(const LocalNode& local, const NodeId& replica, const NodeId& prima
 }
 
 }  // namespace
+
+bool would_move_home_without_replicas(const LocalNode& local) {
+  if (!local.is_replica_role() || !local.is_remote(local.self()) ||
+      local.is_gone(local.log.primaryship()->node))
+    return false;
+  const auto could_confirm = [&](const NodeId& peer) {
+    return !regions_differ(local.region_of(peer), local.settings.region) &&
+           !local.says(peer, &NodeInfo::no_failover) && !local.says(peer, &NodeInfo::lacks_link);
+  };
+  return std::cmp_less(std::ranges::count_if(local.reachable_peers(), could_confirm),
+                       local.settings.confirming_replicas);
+}
 
 std::optional<ManualFailover::Mode> ManualFailover::mode() const {
   if (!attempt_) return std::nullopt;

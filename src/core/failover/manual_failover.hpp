@@ -63,4 +63,7 @@ class ManualFailover : Component {
   bool was_chosen_by_user_ = false;
 };
 
+// This node is a remote replica, and too few others in its region could confirm writes after it has become the primary.
+bool would_move_home_without_replicas(const LocalNode& local);
+
 }  // namespace vswim::core
