@@ -190,6 +190,10 @@ bool before_psync(Filter& filter, const Call& call) {
 }
 
 // No failover loses what its number counts. The server answers where it would not wait, and where it refuses.
+bool waits_for_replicas(const Arguments& words) {
+  return words.count == 3 && positive(words[1]).value_or(0) > 0 && positive(words[2]).has_value();
+}
+
 bool before_wait(Filter& filter, const Call& call) {
   const Arguments& words = call.arguments;
   if (filter.situation.native_replica || words.count != 3) return false;
@@ -197,7 +201,7 @@ bool before_wait(Filter& filter, const Call& call) {
   if (call.client.in_transaction && !filter.table.policy.routes_by_slot && !filter.table.has_remote_replicas)
     return false;
   if (filter.cannot_wait(call.client)) return false;  // the server can have it wait, and counts as natively
-  if (positive(words[1]).value_or(0) == 0 || !positive(words[2])) return false;
+  if (!waits_for_replicas(words)) return false;
   filter.replacement.order(call, Order::act, call.command.checks);
   return true;
 }

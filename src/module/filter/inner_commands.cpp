@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "module/commands/connection_commands.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {
@@ -88,8 +89,8 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   const Command* actual = &command;
   if (command.container && arguments.count > 1) actual = commands_.find(arguments[0], arguments[1]);
   if (is_paused(command, arguments)) return refuse(arguments, "TRYAGAIN Writes are paused");
-  if (command.special == Special::wait && table_.has_remote_replicas && arguments.count == 3 &&
-      arguments[1] != "0" && user_script_runs() && user_may(arguments))
+  if (command.special == Special::wait && table_.has_remote_replicas && waits_for_replicas(arguments) &&
+      user_script_runs() && user_may(arguments))
     return replacement_.inner_order(arguments, command.checks);
   if (!table_.policy.routes_by_slot) return in_set(actual ? *actual : command, arguments);
   const bool ours = router_.is_answered_here(command, arguments);
