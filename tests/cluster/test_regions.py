@@ -150,6 +150,8 @@ def test_a_switchover_does_not_count_a_replica_without_a_link():
         unlinked.call("CLIENT", "KILL", "TYPE", "MASTER")
         wait_for_status(successor, "NO LINK")
         check_refusal(successor, ["SWITCHOVER"], "too few replicas in west")
+        wait_until(lambda: int(unlinked.replication()["master_link_down_since_seconds"]) > 3, "the link stays down")
+        check_error(successor.ask("CLUSTER", "FAILOVER"), "ERR the shard would refuse writes", "the move of a single shard")
 
 
 def test_a_region_is_removed():
@@ -373,7 +375,8 @@ def test_a_remote_copy_does_not_let_a_rollout_stop_the_last_one_at_home():
         wait_until(lambda: b"db-1 has the only copy" in subprocess.run(command, capture_output=True).stdout, "the tool objects")
 
 
-def test_a_home_that_restarts_with_older_data_waits():
+@pytest.mark.parametrize("is_frozen", [False, True], ids=["running", "frozen"])
+def test_a_home_that_restarts_with_older_data_waits(is_frozen):
     with TwoRegions(2, 1).assemble() as cluster:
         east, (remote,) = cluster.east, cluster.west
         cluster.wait_homes(east)
@@ -382,7 +385,12 @@ def test_a_home_that_restarts_with_older_data_waits():
             wait_until(lambda: east.primary().call("SET", "key", value), "a write")
             cluster.wait_replicated()
         cluster.kill(east)
+        if is_frozen:
+            remote.stop()
         east.start()
+        if is_frozen:
+            time.sleep(2.5)  # This is long enough for the home to declare it failed.
+            remote.cont()
         wait_for_status(east[0], "its newest available copy is in region west", f"{remote.port} CLUSTER FAILOVER FORCE")
         for server in east:
             check_error(server.ask("GET", "key"), ("CLUSTERDOWN", "MOVED"), f"a read at {server}")
@@ -487,6 +495,24 @@ def test_draining_keeps_the_last_copy_of_a_region_while_its_replacement_is_down(
         replacement.start()
         wait_until(lambda: "so this server leaves it" in draining.log(), "the drained server leaves", LIMIT_S)
         equal(replacement.call("GET", "key"), "value", "the key")
+
+
+def test_a_free_server_replaces_the_replica_at_home_although_a_remote_one_counts():
+    with TwoRegions(3, 1) as cluster:
+        (primary, drained, free), (remote,) = cluster.east, cluster.west
+        start_one_shard(cluster, [primary, drained])
+        for server in cluster:
+            server.config["swim.rebalance"] = "no"
+        for server in (primary, drained):
+            server.call("CONFIG", "SET", "swim.rebalance", "no")
+        remote.start()
+        wait_until(lambda: follows(remote, primary), "the shard gets a copy in west", LIMIT_S)
+        free.start()
+        wait_until(lambda: free.id() in primary.nodes(), "the free server joins the cluster", LIMIT_S)
+        scale(primary, "--drain", address_text(drained))
+        check(follows(free, primary), "the free server has not replaced the drained one")
+        said = scale(primary, "--drain", address_text(free))
+        check("will have no replica in its home region east" in said, said)
 
 
 @pytest.mark.also_on("8.0")

@@ -94,6 +94,17 @@ bool peer_is_loading_files(const LocalNode& local) {
   return VSWIM_RULE(loading_peers) && std::ranges::any_of(local.reachable_peers(), is_loading);
 }
 
+std::vector<NodeId> steady_peers(const LocalNode& local) {
+  constexpr Duration gossip_time = seconds(5);
+  auto peers = local.reachable_peers();
+  std::erase_if(peers, [&](const NodeId& peer) {
+    const auto linked = local.linked_since.find(peer);
+    return VSWIM_RULE(steady_peers) &&
+           (linked == local.linked_since.end() || local.clock.now < linked->second + gossip_time);
+  });
+  return peers;
+}
+
 Duration silence_timeout(const LocalNode& local, bool is_peer_alive) {
   return seconds(5) + (is_peer_alive ? local.settings.core_stall_limit : Duration{});
 }

@@ -27,4 +27,8 @@ bool peer_is_loading_files(const LocalNode& local);
 // only after it has read the first 2 MB. So a peer that is alive also gets the time for which a main thread may be silent.
 Duration silence_timeout(const LocalNode& local, bool is_peer_alive);
 
+// These members of this shard have been reachable for a few seconds. The gossip about one that has just returned may still describe
+// the data that it had before its restart.
+std::vector<NodeId> steady_peers(const LocalNode& local);
+
 }  // namespace vswim::core

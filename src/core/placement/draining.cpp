@@ -1,33 +1,50 @@
 #include "core/placement/draining.hpp"
 
+#include <ranges>
 #include <utility>
 
 #include "core/node/peers.hpp"
+#include "core/placement/shard_count.hpp"
 
 namespace vswim::core {
 
 namespace {
 
+bool joins_this_shard(const LocalNode& local, const std::map<NodeId, ShardId>& places, const NodeId& node) {
+  const auto place = places.find(node);
+  return place != places.end() && place->second == local.shard();
+}
+
 // A region keeps a copy unless all of it is drained, which includes its servers that are down. The home of a set also keeps
-// swim.replicas replicas, because a set does not count its remote ones in that setting.
+// swim.replicas replicas, because a set does not count its remote ones in that setting. In a cluster, the last replica at home
+// waits for its replacement if there is one.
 bool is_needed_in_its_region(const LocalNode& local, const std::vector<NodeId>& remaining) {
   if (local.settings.region.empty()) return false;
   const auto is_near = [&](const NodeId& node) {
     return !regions_differ(local.settings.region, local.region_of(node));
   };
-  const auto stays_near = [&](const auto& one) {
-    return is_near(one.first) && !local.is_draining(one.first) && !local.says(one.first, &NodeInfo::arbiter);
+  const auto stays_near = [&](const NodeId& node) {
+    return is_near(node) && !local.is_draining(node) && !local.says(node, &NodeInfo::arbiter);
   };
+  const auto servers = local.view.members() | std::views::keys;
   const auto copies = std::ranges::count_if(remaining, is_near);
-  if (local.table.policy.has_one_shard && !local.is_remote(local.self()))
-    return copies <= local.settings.replicas;
-  return copies == 0 && std::ranges::any_of(local.view.members(), stays_near);
+  const bool is_at_home = !local.is_remote(local.self());
+  if (local.table.policy.has_one_shard && is_at_home) return copies <= local.settings.replicas;
+  if (copies == 0) return std::ranges::any_of(servers, stays_near) && VSWIM_RULE(region_drain_last_copy);
+  if (copies > 1 || !is_at_home || local.primary_here || local.settings.shards == 0 ||
+      !VSWIM_RULE(region_drain_home_replica))
+    return false;
+  const auto places = places_of_free_servers(local);
+  return std::ranges::any_of(servers, [&](const NodeId& node) {
+    return stays_near(node) && std::ranges::count(remaining, node) == 0 &&
+           (local.view.is_peer(node) || joins_this_shard(local, places, node));
+  });
 }
 
 }  // namespace
 
 std::vector<NodeId> Draining::remaining_copies() const {
-  auto peers = local_.reachable_peers();
+  auto peers = steady_peers(local_);
   std::erase_if(peers, [&](const NodeId& peer) {
     const auto* info = view_.info(peer);
     if (info == nullptr || info->draining || info->health != "online" || info->lacks_link || info->lacks_file)

@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "core/failover/kinship.hpp"
+#include "core/node/peers.hpp"
 #include "core/placement/picture.hpp"
 #include "core/placement/shard_count.hpp"
 
@@ -24,10 +25,10 @@ bool any_shard(const Picture& picture, const std::function<bool(const PlacedShar
 
 // Returns the shard that needs `node` as its copy in another region. A cluster that forms itself evens out its shards anyway. And
 // the servers of a replaced shard may yet return and join its successor.
-std::optional<ShardId> remote_place_of(const LocalNode& local, const NodeId& node) {
+std::optional<ShardId> remote_place_of(const LocalNode& local, const Picture& picture, const NodeId& node) {
   if (local.settings.shards != 0 || !local.is_remote(node) || !VSWIM_RULE(remote_replica_migration))
     return std::nullopt;
-  const auto plan = share_remote_replicas(picture_of(local));
+  const auto plan = share_remote_replicas(picture);
   const auto is_replaced = [&](const auto& shard) { return successor_of(local, shard.first).has_value(); };
   if (!plan.contains(node) || std::ranges::any_of(local.view.shards(), is_replaced)) return std::nullopt;
   return plan.at(node);
@@ -85,7 +86,7 @@ void ReplicaMigration::tick() {
   note_gains(picture);
   find_orphans(picture);
   s_.request.reset();
-  const auto remote_place = remote_place_of(local_, local_.self());
+  const auto remote_place = remote_place_of(local_, picture, local_.self());
   s_.spare_since = remote_place ? std::min(s_.spare_since, now_) : Instant::never();
   if (!may_migrate()) return;
   // The delay leaves time to a user who is adding replicas one by one.
@@ -128,13 +129,15 @@ bool ReplicaMigration::binds(const Consent& consent, const NodeId& requester) co
 bool ReplicaMigration::may_leave(const NodeId& node) const {
   // A replica that never takes over is a copy, but it confirms no writes.
   const bool any_copy_counts = settings_.shards != 0 && settings_.confirming_replicas == 0;
-  const bool is_needed_elsewhere = remote_place_of(local_, node).has_value();
-  const auto peers = local_.reachable_peers();
+  const bool is_needed_elsewhere = remote_place_of(local_, picture_of(local_), node).has_value();
+  const auto peers = steady_peers(local_);
   const auto is_current_neighbor = [&](const NodeId& peer) {
     return peer != node && local_.region_of(peer) == local_.region_of(node) &&
            !local_.says(peer, &NodeInfo::lacks_link);
   };
-  if (is_needed_elsewhere && std::ranges::none_of(peers, is_current_neighbor)) return false;
+  if (is_needed_elsewhere && std::ranges::none_of(peers, is_current_neighbor) &&
+      VSWIM_RULE(remote_replica_stays))
+    return false;
   const auto remaining = std::ranges::count_if(peers, [&](const NodeId& peer) {
     const auto* info = view_.info(peer);
     return peer != node && info != nullptr && !info->draining && info->health == "online" &&
@@ -152,7 +155,7 @@ bool ReplicaMigration::is_wanted(const NodeId& node) const {
   const bool has_slots = log_.slots().owns_any();
   const bool has_room = has_slots && static_cast<std::size_t>(staying) <= wanted_replicas(settings_);
   const auto is_planned = [&] {
-    if (settings_.shards == 0) return remote_place_of(local_, node) == local_.shard();
+    if (settings_.shards == 0) return remote_place_of(local_, picture_of(local_), node) == local_.shard();
     return std::ranges::any_of(places_of_free_servers(local_),
                                [&](const auto& place) { return place.second == local_.shard(); });
   };

@@ -271,6 +271,23 @@ Plan plan_replicas(const Picture& picture, std::size_t replicas, std::size_t bar
   return plan;
 }
 
+void add_home_replicas(const Picture& picture, Plan& plan) {
+  for (const auto& shard : picture.shards) {
+    if (shard.home.empty()) continue;
+    auto copies = copies_in(shard.members, shard.home);
+    const PlacedServer* best = nullptr;
+    for (const auto& server : picture.free) {
+      if (server.region != shard.home) continue;
+      if (const auto place = plan.find(server.id); place != plan.end()) {
+        copies += place->second == shard.shard ? 1 : 0;
+      } else if (best == nullptr || cost(server, shard) < cost(*best, shard)) {
+        best = &server;
+      }
+    }
+    if (copies < 2 && best != nullptr) plan[best->id] = shard.shard;
+  }
+}
+
 Plan share_remote_replicas(const Picture& picture) {
   std::map<std::string, std::vector<std::vector<NodeId>>>
       donors;  // by region, the replicas of each shard there

@@ -47,6 +47,10 @@ std::vector<ShardId> choose_primaries(const std::vector<PlacedServer>& servers, 
 // then one whose shard keeps as many zones as it has; then the lowest node id.
 std::map<NodeId, ShardId> plan_replicas(const Picture& picture, std::size_t replicas, std::size_t barrier);
 
+// Remote replicas count towards `replicas`, but none of them takes over. So a shard without a replica at home gets one of the free
+// servers there that `plan` leaves over.
+void add_home_replicas(const Picture& picture, std::map<NodeId, ShardId>& plan);
+
 // A shard that has too few servers in a region to move its home there gets one remote replica of a shard that has at least two more
 // there. Nothing moves while that region has free servers, or the shard has a failed member, because those may fill the gap.
 std::map<NodeId, ShardId> share_remote_replicas(const Picture& picture);

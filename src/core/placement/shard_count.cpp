@@ -130,7 +130,9 @@ std::map<NodeId, ShardId> places_of_free_servers(const LocalNode& local) {
     std::erase_if(picture.free, [&](const PlacedServer& server) { return server.shard == shard.shard; });
     picture.shards.push_back(std::move(shard));
   }
-  return plan_replicas(picture, static_cast<std::size_t>(local.settings.replicas), 1);
+  auto plan = plan_replicas(picture, static_cast<std::size_t>(local.settings.replicas), 1);
+  if (local.settings.replicas > 0 && VSWIM_RULE(region_home_replica)) add_home_replicas(picture, plan);
+  return plan;
 }
 
 }  // namespace vswim::core

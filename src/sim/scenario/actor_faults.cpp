@@ -222,6 +222,28 @@ void Actor::set_region(const Words& words) {
   }
 }
 
+void Actor::drain(const Words& words) {
+  if (words.size() < 2) puzzled(words);
+  for (const auto index : nodes_of(from(words, 1))) {
+    cluster_.node(index).config().drain = true;
+    cluster_.node(index).reconfigure();
+  }
+}
+
+void Actor::place_servers(const Words& words) {
+  if (words.size() != 2) puzzled(words);
+  for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+    cluster_.node(index).config().shards = 1;
+    cluster_.node(index).reconfigure();
+  }
+}
+
+void Actor::delay_replication(const Words& words) {
+  if (words.size() != 5) puzzled(words);
+  cluster_.network().delay_replication(node(words[2]), node(words[3]),
+                                       cluster_.now() + duration_of(words[4]));
+}
+
 void Actor::add(const Words& words) {
   if (words.size() >= 5 && joined({words.begin(), words.begin() + 4}) == "add a follower of") {
     const bool elsewhere = words.size() == 8 && words[5] == "at" && words[6] == "port";

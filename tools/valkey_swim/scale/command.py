@@ -11,7 +11,7 @@ from ..errors import ErrorReply, Failure
 from ..options import ArgumentParser, access_of, add_access_options, seconds
 from ..progress import Progress
 from .dumps import clear_drained_servers, save_moved_keys
-from .plan import Plan, Refusal, failover_warnings, make_plan, slot_work, without_lost_servers, work_left
+from .plan import Plan, Refusal, failover_warnings, home_replica_warnings, make_plan, slot_work, without_lost_servers, work_left
 from .servers import apply, check_room, check_settings, copy_functions
 from .survey import Survey, disagreement, take_survey
 
@@ -67,7 +67,7 @@ class Scaling:
                 return plan, slot_work(survey, plan)
             self._goal = describe(plan)
             self._progress.say(f"Goal: {self._goal}")
-            for warning in failover_warnings(survey, plan):
+            for warning in failover_warnings(survey, plan) + home_replica_warnings(survey, plan):
                 self._progress.say(warning)
         copy_functions(survey, plan, access)
         self.has_begun = True

@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from typing import NamedTuple, Sequence
 
 from ..errors import Failure
@@ -119,6 +120,23 @@ def failover_warnings(survey: Survey, plan: Plan) -> list[str]:
     return [f"warning: fewer than three servers will remain{f' in region {home}' if home else ''}, so a primary that fails "
             "will not be replaced automatically; add a server or an arbiter"
             for home in sorted(homes) if sum(not home or server.region in (home, "") for server in remaining) < 3]
+
+
+def home_replica_warnings(survey: Survey, plan: Plan) -> list[str]:
+    """Remote replicas count towards swim.replicas, so a shard may be complete without any replica that could take over."""
+    if plan.shards != len(survey.shards):
+        return []
+    spares = Counter(server.region for server in survey.spares if server in plan.staying)
+    warnings = []
+    for primary, shard in ((shard.primary, shard) for shard in survey.shards if shard.primary):
+        at_home = [server for server in shard.servers if server.region == primary.region]
+        staying = [server for server in at_home if server not in plan.drained]
+        if len(staying) == 1 < len(at_home) < len(shard.servers):
+            spares[primary.region] -= 1
+            if spares[primary.region] < 0:
+                warnings.append(f"warning: the shard of {primary.name} will have no replica in its home region {primary.region}, "
+                                "so its primary will not be replaced automatically; add a server there")
+    return warnings
 
 
 def without_lost_servers(survey: Survey, plan: Plan) -> tuple[Survey, Plan]:
