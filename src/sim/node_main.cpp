@@ -77,6 +77,9 @@ void Node::main_tick() {
           saved_ = engine_->image();
           around_.oracle->on_gossip(world, config_.index,
                                     provider_->global_gossip().snapshot().registers.size());
+          // In a transaction, the status lacks the facts of all other servers. It must cope with that in any state of the cluster.
+          commands_[++next_command_] = [](const core::Reply&) {};
+          core_->command(now, next_command_, {"STATUS"}, core::Caller{.can_block = false});
         }
         report_engine(now, world - last_report_ >= report_interval);
       });

@@ -276,6 +276,17 @@ std::string remedy_of_missing_vote(const Cluster& cluster, const Shard& shard) {
   return keep.empty() ? vote_moves : "look again in 30 s; if nothing has changed, " + start_again(list(keep));
 }
 
+// The replicas may not have been asked, as in a transaction, or may not have answered.
+std::string remedy_of_barred_replicas(const Cluster& cluster, const Shard& shard) {
+  const auto barred = std::ranges::find_if(shard.nodes, [&](const Node& node) {
+    return &node != shard.primary() && node.no_failover && !node.is_remote && !node.failed();
+  });
+  if (barred == shard.nodes.end()) return remedy_of_lost_replicas(cluster, shard);
+  return at(*barred, std::string("CONFIG SET ") +
+                         (!cluster.policy.presents_cluster ? "replica-priority 100 " : "") +
+                         "cluster-replica-no-failover no");
+}
+
 std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
   const auto& shard = *finding.shards.front();
   switch (finding.cause) {
@@ -285,11 +296,7 @@ std::string remedy_of_risk(const Cluster& cluster, const Finding& finding) {
              "; or accept writes with fewer replicas: set swim.sync-shortage-refuses no and "
              "min-replicas-to-write 0 on all of its servers";
     case Cause::replicas_failed: return remedy_of_lost_replicas(cluster, shard);
-    case Cause::no_failover:
-      return at(*replicas(shard, true).front(),
-                std::string("CONFIG SET ") +
-                    (!cluster.policy.presents_cluster ? "replica-priority 100 " : "") +
-                    "cluster-replica-no-failover no");
+    case Cause::no_failover: return remedy_of_barred_replicas(cluster, shard);
     case Cause::replica_refuses: return remedy_of_refusal(cluster, finding, *finding.nodes.front());
     case Cause::no_recent_copy: {
       auto at_home = replicas(shard, true);

@@ -160,7 +160,8 @@ bool votes_at_home(const Cluster& cluster, const Shard& shard) {
 }
 
 std::optional<Advice> region_advice(const Cluster& cluster, const Finding& finding) {
-  if (!cluster.asked) return std::nullopt;
+  // Advice on an outage depends on which servers answer.
+  if (!cluster.asked && finding.level == Level::down) return std::nullopt;
   if (finding.cause == Cause::cut_off) {
     for (const auto& shard : cluster.shards) {
       if (const auto advice = advice_on_lost_home(cluster, shard))
