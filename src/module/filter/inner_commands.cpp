@@ -3,6 +3,7 @@
 #include <string>
 
 #include "module/commands/connection_commands.hpp"
+#include "module/filter/cluster_forms.hpp"
 #include "runtime/node.hpp"
 
 namespace vswim::module {
@@ -92,7 +93,12 @@ void InnerCommands::on_command(const Command& command, const Arguments& argument
   if (command.special == Special::wait && table_.has_remote_replicas && waits_for_replicas(arguments) &&
       user_script_runs() && user_may(arguments))
     return replacement_.inner_order(arguments, command.checks);
-  if (!table_.policy.routes_by_slot) return in_set(actual ? *actual : command, arguments);
+  const bool is_cluster_call = command.special == Special::cluster && arguments.count > 1;
+  if (is_cluster_call && is_recovery_command(arguments[1]) && user_script_runs())
+    return replacement_.say(arguments,
+                            "ERR this subcommand has to wait for other servers, which a script cannot");
+  if (!table_.policy.routes_by_slot && !(is_cluster_call && is_status_question(arguments[1])))
+    return in_set(actual ? *actual : command, arguments);
   const bool ours = router_.is_answered_here(command, arguments);
   if (!actual && !ours) return;
   // What scripts may not do, or not this user's, the server refuses.
