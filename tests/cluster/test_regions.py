@@ -154,6 +154,20 @@ def test_a_switchover_does_not_count_a_replica_without_a_link():
         check_error(successor.ask("CLUSTER", "FAILOVER"), "ERR the shard would refuse writes", "the move of a single shard")
 
 
+def test_a_switchover_to_smaller_servers_is_refused():
+    with TwoRegions(1, 1, {"maxmemory-policy": "allkeys-lru"}).assemble() as cluster:
+        (primary,), (small,) = cluster.east, cluster.west
+        small.call("CONFIG", "SET", "maxmemory", "10mb")
+        wait_until(lambda: primary.call("SETRANGE", "key", 20 << 20, "x"), "a write")
+        wait_until(lambda: all(node.get("keys") for node in report(small, "SWIM.STATUS")["shards"][0]["nodes"]),
+                   "the status shows the key on both servers", LIMIT_S)
+        check_refusal(small, ["SWITCHOVER"], "far over its maxmemory")
+        check_error(small.ask("CLUSTER", "FAILOVER"), "ERR the shard would lose keys", "the move of a single shard")
+        small.call("CONFIG", "SET", "maxmemory", 0)
+        wait_until(lambda: "is complete" in str(ask_patiently(small, "SWIM.REGION", "SWITCHOVER")), "the switchover", LIMIT_S)
+        equal(small.call("DBSIZE"), 1, "the number of keys")
+
+
 def test_a_region_is_removed():
     with TwoRegions(2, 2).form(shards=1) as cluster:
         east, west = cluster.east, cluster.west
@@ -274,10 +288,10 @@ def test_the_tool_and_the_status_name_the_home_that_lacks_a_replica():
         wait_for_status(east[0], "in region east, add a replica")
 
 
-def start_one_shard(cluster, servers):
+def start_one_shard(cluster, servers, rebalance="yes"):
     """Its primary is the first server. Servers that start later may form further shards."""
     for server in cluster:
-        server.config |= {"swim.seeds": address_text(servers[0]), "swim.rebalance": "yes", "swim.shards": 1}
+        server.config |= {"swim.seeds": address_text(servers[0]), "swim.rebalance": rebalance, "swim.shards": 1}
         server.config["swim.replicas"] = len(servers) - 1
     cluster.wait_ok([server.start() for server in servers])
     scale(servers[0], "--shards", 1)
@@ -388,16 +402,58 @@ def test_a_home_that_restarts_with_older_data_waits(is_frozen):
         if is_frozen:
             remote.stop()
         east.start()
+        restarted = time.monotonic()
         if is_frozen:
             time.sleep(2.5)  # This is long enough for the home to declare it failed.
             remote.cont()
         wait_for_status(east[0], "its newest available copy is in region west", f"{remote.port} CLUSTER FAILOVER FORCE")
         for server in east:
             check_error(server.ask("GET", "key"), ("CLUSTERDOWN", "MOVED"), f"a read at {server}")
+        check("has no primary that serves" in move(east[0], "SWITCHOVER"), "the reply does not mention the outage")
+        waited_ms = (time.monotonic() - restarted) * 1000
         remote.call("CLUSTER", "FAILOVER", "FORCE")
         cluster.wait_homes(cluster.west)
+        failover = report(remote, "SWIM.STATUS")["shards"][0]["last_failover"]
+        check(is_frozen or failover["outage_ms"] >= waited_ms, f"the shard was down for {waited_ms} ms, not as in {failover}")
         move(east[0], "SWITCHOVER")
         equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "new", "the value")
+
+
+def test_an_idle_home_resumes_although_the_remote_replica_has_received_pings():
+    with TwoRegions(2, 1, {"appendonly": "yes", "appendfsync": "always", "repl-ping-replica-period": 1}).assemble() as cluster:
+        east, (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        wait_until(lambda: east.primary().call("SET", "key", "value"), "a write")
+        for _ in range(2):  # After the first round, a failover has begun a history that has only pings.
+            offset = int(east.primary().replication()["master_repl_offset"])
+            wait_until(lambda: int(remote.replication()["master_repl_offset"]) > offset, "a ping")
+            if east[0].role() == "master":
+                east[1].call("CLUSTER", "FAILOVER")
+                wait_until(lambda: follows(remote, east[1]), "the failover", LIMIT_S)
+        cluster.kill(east)
+        east.start()
+        equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves", LIMIT_S), "value", "the key")
+
+
+def test_the_status_in_a_transaction_names_the_missing_replica_at_home():
+    with TwoRegions(1, 1).assemble() as cluster:
+        def advises_replica():
+            with contextlib.closing(cluster.east[0].connect(LIMIT_S)) as client:
+                return "its home region east lacks" in str(client.pipeline([("MULTI",), ("SWIM.STATUS",), ("EXEC",)])[-1])
+
+        wait_until(advises_replica, "the advice", LIMIT_S)
+
+
+@pytest.mark.also_on("8.0")
+@pytest.mark.parametrize("is_set", [False, True], ids=["cluster", "set"])
+def test_a_script_gets_the_status_and_learns_why_it_cannot_ask_for_regions(is_set):
+    with TwoRegions(2, 1) as cluster:
+        cluster.form_set() if is_set else cluster.assemble()
+        cluster.wait_homes(cluster.east)
+        primary, script = cluster.east.primary(), "return redis.call('CLUSTER', ARGV[1])"
+        check("(region west)" in str(primary.call("EVAL", script, 0, "STATUS")), "the status lacks the remote replica")
+        reply = primary.ask("EVAL", script, 0, "REGION")
+        check("which a script cannot" in str(reply), reply)
 
 
 def test_a_server_of_another_shard_knows_the_remedy_after_a_switchover_and_a_power_loss():
@@ -500,11 +556,7 @@ def test_draining_keeps_the_last_copy_of_a_region_while_its_replacement_is_down(
 def test_a_free_server_replaces_the_replica_at_home_although_a_remote_one_counts():
     with TwoRegions(3, 1) as cluster:
         (primary, drained, free), (remote,) = cluster.east, cluster.west
-        start_one_shard(cluster, [primary, drained])
-        for server in cluster:
-            server.config["swim.rebalance"] = "no"
-        for server in (primary, drained):
-            server.call("CONFIG", "SET", "swim.rebalance", "no")
+        start_one_shard(cluster, [primary, drained], rebalance="no")
         remote.start()
         wait_until(lambda: follows(remote, primary), "the shard gets a copy in west", LIMIT_S)
         free.start()

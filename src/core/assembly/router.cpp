@@ -39,7 +39,8 @@ bool Router::update_flags() {
   set(table.lacks_data, local_.lacks_data() && !engine_.loading);
   set(table.is_forgotten, changes.forgotten.is_barred());
   // No route depends on this flag.
-  table.primary_is_silent = is_primary_silent(local_) && VSWIM_RULE(sync_from_silent_primary);
+  table.primary_is_silent =
+      is_primary_silent(local_, changes.kinship.leaseless_since()) && VSWIM_RULE(sync_from_silent_primary);
   set(table.writes_held,
       VSWIM_RULE(hold_writes) && (changes.hand_over.holds_writes() || local_.holds_writes_to_stop()));
   set(table.hands_over, changes.initiator.is_commanded());

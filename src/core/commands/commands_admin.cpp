@@ -136,10 +136,8 @@ Reply failover(Components& c, const Arguments& a) {
     return Reply::error(server_at_least(c.local, 9, 0) ? "ERR syntax error" : subcommand_syntax_error(a[0]));
   if (a.size() == 2 && !equal_ignoring_case(a[1], "force") && !equal_ignoring_case(a[1], "takeover"))
     return Reply::error("ERR syntax error");
-  if (a.size() < 2 && would_move_home_without_replicas(c.local))
-    return Reply::error("ERR the shard would refuse writes, because region " + c.local.settings.region +
-                        " has too few other connected replicas of it for swim.min-sync-replicas; add "
-                        "replicas there, or lower that setting");
+  if (const auto obstacle = why_not_move_home(c.local); a.size() < 2 && !obstacle.empty())
+    return Reply::error("ERR " + obstacle);
   using Mode = ManualFailover::Mode;
   return c.changes.manual.start(a.size() < 2                         ? Mode::planned
                                 : equal_ignoring_case(a[1], "force") ? Mode::force

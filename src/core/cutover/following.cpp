@@ -80,7 +80,7 @@ void Following::step_lag_meter() {
   const auto primary = primary_to_follow();
   if (!primary || !engine_.link_up) return;
   s_.lag.on_progress(source::stream_position(engine_.history, engine_.offset));
-  if (!machine_.is_idle() || !client_.is_due(s_.lag_probe, source::LagMeter::interval)) return;
+  if (!machine_.is_idle() || !client_.is_due(s_.lag_probe, LagMeter::interval)) return;
   client_.send(s_.lag_probe,
                {.to = *primary, .commands = {{"INFO", "replication"}}, .lane = ServerRequest::Lane::probe},
                [asked_at = now_, this](const ServerResponse& response) {

@@ -4,7 +4,7 @@
 #include "core/cutover/shard_cutover.hpp"
 #include "core/cutover/source_client.hpp"
 #include "core/failover/restart.hpp"
-#include "core/source/lag_meter.hpp"
+#include "core/node/lag_meter.hpp"
 #include "core/source/monitor.hpp"
 
 namespace vswim::core::cutover {
@@ -76,7 +76,7 @@ class Following : Component {
     bool was_ended = false, shard_has_had_slots = false, is_complete = false;
     source::Monitor monitor;
     std::uint64_t rounds_seen = 0;
-    source::LagMeter lag;
+    LagMeter lag;
     Requester lag_probe;
     Place place;
   } s_;

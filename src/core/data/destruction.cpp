@@ -12,9 +12,12 @@ bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, boo
   return local.log.slots().owns_any() || local.shard_members().size() > 1;
 }
 
-bool is_primary_silent(const LocalNode& local) {
+bool is_primary_silent(const LocalNode& local, Instant leaseless_since) {
   // A shard without slots has no data of its own. If its primary aborts a migration, that restarts at its address without the module.
   if (!local.is_replica_role() || !local.log.slots().owns_any()) return false;
+  // After a period of packet loss, SWIM may take many seconds to suspect the primary.
+  if (leaseless_since != Instant::never() && local.clock.now > leaseless_since + local.settings.lease_ttl)
+    return true;
   const auto* primary = local.view.member(local.log.primaryship()->node);
   return primary == nullptr || primary->health != contract::Health::ok;
 }

@@ -9,8 +9,9 @@ namespace vswim::core {
 
 // Whether a server may sync from this one, which replaces all that it has. `may_have_newer_data` concerns that server.
 bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, bool may_have_newer_data);
-// Whether this replica's primary is suspected or has failed. An unrelated server may have its address then, so no sync may begin.
-bool is_primary_silent(const LocalNode& local);
+// Whether this replica's primary is suspected or has failed, or the replica has lost contact with its shard. An unrelated server may
+// have the primary's address then, so no sync may begin.
+bool is_primary_silent(const LocalNode& local, Instant leaseless_since);
 // Deletes the keys of those slots that the settled log leaves to another shard or to none. The others are skipped.
 void drop_slots(const LocalNode& local, Outbox& out, const SlotSet& slots);
 // Whether this shard may give all of its slots away without a user's command.

@@ -18,7 +18,6 @@ void DiscardedWrites::report(const status::Event& event, const std::optional<Sha
 }
 
 bool DiscardedWrites::report_diverged_writes() {
-  constexpr std::uint64_t shortest_write_bytes = 18;  // A PING takes fewer bytes of the stream.
   const DataVersion& previous = copy_.previous();
   if (!previous.known() || !copy_.is_current() || !engine_.link_up || !log_.primaryship()) return false;
   const auto* primary = view_.info(log_.primaryship()->node);

@@ -29,6 +29,9 @@ class Eligibility : Component {
     return s_.challenge && s_.challenge->primary == primary;
   }
   bool is_challenging() const { return s_.challenge && now_ < s_.challenge->until; }
+  // The primary has said that it has restarted, and it repeats that until it serves again.
+  void on_restart_notice() { s_.primary_waits_until = now_ + challenge_time; }
+  bool is_primary_waiting() const { return now_ < s_.primary_waits_until; }
   // The primary has restarted with a file that is newer than this node's copy.
   void concede() { s_.concedes_until = now_ + challenge_time; }
   static constexpr Duration challenge_time = seconds(3);
@@ -68,7 +71,7 @@ class Eligibility : Component {
   struct State {
     Instant lost_since = Instant::never();
     std::optional<Challenge> challenge;
-    Instant concedes_until = Instant::long_ago();
+    Instant concedes_until = Instant::long_ago(), primary_waits_until = Instant::long_ago();
   } s_;
 };
 

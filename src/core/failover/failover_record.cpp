@@ -3,6 +3,7 @@
 namespace vswim::core {
 
 std::string FailoverRecord::cause(const NodeId& predecessor) const {
+  if (manual_.is_promotion()) return "SWIM.REGION PROMOTE";
   if (manual_.mode())
     return manual_.mode() == ManualFailover::Mode::planned ? "CLUSTER FAILOVER" : "CLUSTER FAILOVER FORCE";
   if (log_.primaryship()->handed_over_by == predecessor) return "it shut down";
@@ -15,7 +16,8 @@ std::string FailoverRecord::cause(const NodeId& predecessor) const {
 Instant FailoverRecord::served_until(const NodeId& predecessor) const {
   if (log_.primaryship()->handed_over_by == predecessor && fenced_at_ != Instant{}) return fenced_at_;
   if (const auto failed = events_.failed_since(predecessor)) return *failed;
-  return eligibility_.has_challenged(predecessor) ? local_.engine.link_lost_at.value_or(now_) : now_;
+  const bool has_restarted = eligibility_.has_challenged(predecessor) || eligibility_.is_primary_waiting();
+  return has_restarted ? local_.engine.link_lost_at.value_or(now_) : now_;
 }
 
 void FailoverRecord::step() {

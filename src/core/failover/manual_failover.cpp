@@ -20,16 +20,23 @@ bool is_ahead(const LocalNode& local, const NodeId& replica, const NodeId& prima
 
 }  // namespace
 
-bool would_move_home_without_replicas(const LocalNode& local) {
+std::string why_not_move_home(const LocalNode& local) {
   if (!local.is_replica_role() || !local.is_remote(local.self()) ||
       local.is_gone(local.log.primaryship()->node))
-    return false;
+    return "";
+  if (local.engine.report.would_evict)
+    return "the shard would lose keys by eviction, because this replica is far over its maxmemory; raise "
+           "that setting first";
   const auto could_confirm = [&](const NodeId& peer) {
     return !regions_differ(local.region_of(peer), local.settings.region) &&
            !local.says(peer, &NodeInfo::no_failover) && !local.says(peer, &NodeInfo::lacks_link);
   };
-  return std::cmp_less(std::ranges::count_if(local.reachable_peers(), could_confirm),
-                       local.settings.confirming_replicas);
+  if (std::cmp_greater_equal(std::ranges::count_if(local.reachable_peers(), could_confirm),
+                             local.settings.confirming_replicas))
+    return "";
+  return "the shard would refuse writes, because region " + local.settings.region +
+         " has too few other connected replicas of it for swim.min-sync-replicas; add replicas there, or "
+         "lower that setting";
 }
 
 std::optional<ManualFailover::Mode> ManualFailover::mode() const {

@@ -30,6 +30,7 @@ class ManualFailover : Component {
   void reset() { attempt_.reset(); }
 
   std::optional<Mode> mode() const;  // There is none unless an attempt is under way.
+  bool is_promotion() const { return attempt_ && attempt_->promotion; }  // SWIM.REGION PROMOTE has begun it.
   // This is true in the first turn as a primary that a user has chosen. As in a native cluster, open slot migrations end then.
   bool was_chosen_by_user() const { return was_chosen_by_user_; }
 
@@ -63,7 +64,8 @@ class ManualFailover : Component {
   bool was_chosen_by_user_ = false;
 };
 
-// This node is a remote replica, and too few others in its region could confirm writes after it has become the primary.
-bool would_move_home_without_replicas(const LocalNode& local);
+// A planned failover to a remote replica moves the shard's home, so it needs what a switchover needs. The text is empty if nothing is
+// missing, or if this node is not such a replica.
+std::string why_not_move_home(const LocalNode& local);
 
 }  // namespace vswim::core

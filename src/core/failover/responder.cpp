@@ -28,6 +28,9 @@ void Responder::on_message(const NodeId& from, const OffsetQuestion& request) {
   DataVersion version;
   if (local_.is_replica_role() && accepts_versions(local_, from))
     version = is_rival ? eligibility_.version() : copy_.version();
+  // A newer remote copy stops the election, which pings alone must not do.
+  if (is_rival && version.known() && is_too_far_to_take_over(local_, local_.self()))
+    version = copy_.version_at_last_write();
   const bool may_stand =
       !local_.is_stopping() && (is_rival ? eligibility_.has_copy_soon() : eligibility_.has_copy());
   out_.send(from, OffsetAnswer{request.shard, std::max(offset, confirmer_.produced()), may_stand,
@@ -38,6 +41,7 @@ void Responder::on_message(const NodeId& from, const RestartNotice& received) {
   const auto& named = log_.primaryship();
   if (!local_.speaks_for_own(from, received.shard) || !named || named->node != from) return;
   if (!local_.engine.is_known() || engine_.loading) return;
+  eligibility_.on_restart_notice();
   // The copy of an ancestor can be compared only with another copy of the same shard.
   const bool has_same_ancestor = !received.ancestor.is_nil() && copy_.owner() == received.ancestor;
   const DataVersion version = has_same_ancestor ? copy_.version_in_ancestor() : copy_.version();
@@ -49,7 +53,9 @@ void Responder::on_message(const NodeId& from, const RestartNotice& received) {
                          eligibility_.is_synced() && !local_.is_remote(local_.self()),
                          confirmed_.is_complete() && !supersedes(log_.served(), version)};
   const bool counts = copy_.grade() >= grade_against_restarted(is_empty);
-  const Age age = age_beside_primary(own, notice.version);
+  const bool differs_only_by_pings =
+      local_.is_remote(local_.self()) && !is_empty && copy_.has_same_writes(notice.version);
+  const Age age = differs_only_by_pings ? Age::equal : age_beside_primary(own, notice.version);
   const bool has_more = age == Age::newer || (is_empty && version.known());
   const auto holders = confirmed_.holders();
   const bool awaits_holder = (confirmed_.awaits_holder() || (confirmed_.is_left_out() && !has_more)) &&

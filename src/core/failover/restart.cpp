@@ -103,13 +103,21 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   for (const auto& node : servers_of_ancestors(local_)) {
     if (view_.is_alive(node)) nodes.insert(node);
   }
+  // A member that has left in the meantime may have taken over. It does not respond, so gossip gets time to bring that news.
+  for (const auto& node : s_.members_seen) {
+    const bool is_in_unknown_shard =
+        view_.is_alive(node) && !view_.is_peer(node) && local_.slots_of(view_.member(node)->shard).none();
+    if (is_in_unknown_shard && VSWIM_RULE(restart_awaits_news)) nodes.insert(node);
+  }
   // A remote replica that seems to have failed may only be frozen for a moment. And what it has responded still holds if the link
   // fails.
   for (const auto& node : local_.shard_members()) {
     const bool counts = s_.responses.contains(node)
                             ? VSWIM_RULE(region_restart_waits)
                             : !has_everything(local_) && VSWIM_RULE(region_restart_patience);
-    if (local_.is_remote(node) && counts) nodes.insert(node);
+    // The saved gossip may be too old to name the region of a member.
+    const bool may_be_remote = !settings_.region.empty() && local_.region_of(node) != settings_.region;
+    if (may_be_remote && counts) nodes.insert(node);
   }
   nodes.erase(local_.self());
   return {nodes.begin(), nodes.end()};
@@ -184,6 +192,11 @@ bool Restart::would_wipe(const ServerAddress& server) const {
 }
 
 void Restart::step() {
+  if (may_serve() || local_.is_replica_role()) {
+    s_.members_seen.clear();
+  } else {
+    s_.members_seen.insert(local_.shard_members().begin(), local_.shard_members().end());
+  }
   if (!local_.is_named()) {
     s_.saw_other_primary |= local_.is_replica_role();
     s_.phase = Waiting{};

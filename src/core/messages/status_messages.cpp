@@ -114,6 +114,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"unchanged", &Facts::unchanged_ms, number()},
                             Field{"home", &Facts::home, word, Rule::lenient},
                             Field{"copy", &Facts::has_copy, flag()},
+                            Field{"evicts", &Facts::would_evict, flag()},
                             Field{"awaits", &Facts::awaits, nodes},
                             Field{"seen", &Facts::seen, list_of(Format{&seen_text, &parse_seen})}};
 }  // namespace fact_record

@@ -81,7 +81,8 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   SlotSet occupied_slots{};        // These have keys here, and are not among the complete slots.
   std::uint64_t unchanged_ms = 0;  // Its offset last changed this long ago.
   std::string home{};
-  bool has_copy = false;  // A takeover could use it.
+  bool has_copy = false;     // A takeover could use it.
+  bool would_evict = false;  // as in EngineReport
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 

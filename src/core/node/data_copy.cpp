@@ -16,6 +16,12 @@ void DataCopy::enter(State next) {
   VSWIM_ASSERT(!is_intact() || owner_ == shard_, "an intact copy belongs to the server's shard");
 }
 
+void DataCopy::track_writes(const EngineReport& report) {
+  const bool may_have_write = report.offset < offset_ || report.offset >= offset_ + shortest_write_bytes;
+  if (may_have_write || !is_intact()) last_write_ = report.version;
+  if (report.version.history == last_write_.history) quiet_until_ = report.version.offset;
+}
+
 void DataCopy::on_report(const EngineReport& report) {
   const auto remember = [this] {
     const DataVersion own = version();
@@ -27,6 +33,7 @@ void DataCopy::on_report(const EngineReport& report) {
   if (!report.link_up || !is_current()) remember();
   // A sync that loads from its socket blocks the server, so it may have removed the keys and failed between two reports.
   const bool was_emptied = has_keys_ && report.keys == 0 && !report.link_up && report.offset <= offset_;
+  track_writes(report);
   has_keys_ = report.keys > 0;
   offset_ = std::max<std::uint64_t>(report.offset, 1);  // A replica without a primary reports at least 1.
   loaded_ = report.loaded;
@@ -100,6 +107,20 @@ DataVersion DataCopy::version() const {
   if (is_as_loaded() && loaded_.known()) return loaded_;
   // A full sync that is interrupted leaves either the old keys or none.
   return has_keys_ ? before_sync_ : DataVersion{};
+}
+
+DataVersion DataCopy::version_at_last_write() const {
+  const DataVersion own = version();
+  return is_intact() && own.history == last_write_.history && last_write_.known() &&
+                 VSWIM_RULE(region_ignores_pings)
+             ? DataVersion{own.history, own.term, last_write_.offset}
+             : own;
+}
+
+bool DataCopy::has_same_writes(const DataVersion& other) const {
+  return is_intact() && last_write_.known() && other.history == last_write_.history &&
+         other.offset >= last_write_.offset && other.offset <= quiet_until_ &&
+         VSWIM_RULE(region_ignores_pings);
 }
 
 DataVersion DataCopy::version_in_ancestor() const {

@@ -21,6 +21,8 @@ enum class CopyGrade : std::uint8_t {
   replicated,  // It has been the primary, or in sync with one, since it started.
 };
 
+constexpr std::uint64_t shortest_write_bytes = 18;  // A PING takes fewer bytes of the replication stream.
+
 class DataCopy {
  public:
   void on_report(const EngineReport& report);
@@ -45,6 +47,9 @@ class DataCopy {
   CopyGrade grade() const;
   DataVersion version() const;
   DataVersion version_in_ancestor() const;  // It is unknown unless the copy is that of an ancestor.
+  // An idle primary sends pings, which raise the version of a copy without changing its data. These two disregard them.
+  DataVersion version_at_last_write() const;
+  bool has_same_writes(const DataVersion& other) const;
   // Another primary may have served for longer than `limit` before this server heard of it.
   bool was_away(Duration limit) const;
 
@@ -62,6 +67,7 @@ class DataCopy {
     incomplete,  // A full sync has begun to replace the copy, or the server has changed its shard.
   };
   void enter(State next);
+  void track_writes(const EngineReport& report);
   bool is_intact() const { return state_ != State::loaded && state_ != State::incomplete; }
 
   State state_ = State::loaded;
@@ -69,9 +75,11 @@ class DataCopy {
   ShardId first_shard_;           // A file of unknown origin is taken for this shard's.
   std::optional<ShardId> owner_;  // The shard whose data it is, as far as that is known.
   DataVersion loaded_, live_, previous_;
-  DataVersion before_sync_;   // what the server has if the sync that may be running has not removed it
-  DataVersion before_move_;   // what it had in its former shard
-  std::uint64_t offset_ = 0;  // of the last report
+  DataVersion last_write_;         // The copy has received only pings since this version.
+  std::uint64_t quiet_until_ = 0;  // This is the last offset that it has seen in the history of that version.
+  DataVersion before_sync_;        // what the server has if the sync that may be running has not removed it
+  DataVersion before_move_;        // what it had in its former shard
+  std::uint64_t offset_ = 0;       // of the last report
   bool has_keys_ = false, of_ancestor_ = false;
   Instant informed_until_ = Instant::long_ago();
   std::optional<Instant> primary_named_at_;

@@ -1,10 +1,10 @@
-#include "core/source/lag_meter.hpp"
+#include "core/node/lag_meter.hpp"
 
 #include <algorithm>
 
 #include "core/source/server_state.hpp"
 
-namespace vswim::core::source {
+namespace vswim::core {
 
 void LagMeter::on_sample(Instant asked_at, const DataVersion& position_of_primary) {
   constexpr std::size_t most_samples = 256;
@@ -15,11 +15,12 @@ void LagMeter::on_sample(Instant asked_at, const DataVersion& position_of_primar
 }
 
 void LagMeter::on_progress(const DataVersion& copy) {
-  const auto newest = std::find_if(ahead_.rbegin(), ahead_.rend(),
-                                   [&](const Sample& one) { return has_reached(copy, one.position); });
+  const auto newest = std::find_if(ahead_.rbegin(), ahead_.rend(), [&](const Sample& one) {
+    return source::has_reached(copy, one.position);
+  });
   if (newest == ahead_.rend()) return;
   complete_at_ = newest->asked_at;
   ahead_.erase(ahead_.begin(), newest.base());
 }
 
-}  // namespace vswim::core::source
+}  // namespace vswim::core

@@ -8,7 +8,7 @@
 #include "base/time.hpp"
 #include "core/registers/data_version.hpp"
 
-namespace vswim::core::source {
+namespace vswim::core {
 
 class LagMeter {
  public:
@@ -33,4 +33,4 @@ class LagMeter {
   std::optional<Instant> complete_at_;  // The copy has every write from before this time.
 };
 
-}  // namespace vswim::core::source
+}  // namespace vswim::core

@@ -5,7 +5,7 @@
 #include "core/core.hpp"
 #include "core/node/clock.hpp"
 #include "core/node/data_copy.hpp"
-#include "core/source/lag_meter.hpp"
+#include "core/node/lag_meter.hpp"
 #include "core/views/cluster_view.hpp"
 #include "core/views/lineage.hpp"
 #include "core/views/log_view.hpp"
@@ -19,7 +19,7 @@ struct EngineState {
   std::optional<Instant> link_lost_at;  // of a replica, to its primary
   Instant stuck_since =
       Instant::never();  // of a replica that receives nothing, although its primary has more
-  source::LagMeter lag;  // Its samples are the offsets that the primary has gossiped.
+  LagMeter lag;          // Its samples are the offsets that the primary has gossiped.
   std::optional<KnowHistory> told;
   using Role = std::variant<std::monostate, Follow, Promote, Detach>;
   Role last_role;  // that the engine was given

@@ -14,7 +14,7 @@ constexpr std::int64_t clock_error_ppm =
 void CopyAge::request_position() {
   const NodeId& primary = log_.primaryship()->node;
   if (!engine_.is_linked() || !local_.says(primary, &NodeInfo::knows_regions)) return;
-  Duration interval = local_.is_remote(local_.self()) ? source::LagMeter::interval : seconds(1);
+  Duration interval = local_.is_remote(local_.self()) ? LagMeter::interval : seconds(1);
   if (bound_.is_set) interval = std::clamp(settings_.replica_max_age / 8, milliseconds(5), interval);
   s_->next_request = std::min(s_->next_request, now_ + interval);
   if (!clock_.every(interval, s_->next_request)) return;

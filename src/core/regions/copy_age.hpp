@@ -1,12 +1,12 @@
-// Measures how old this replica's copy is (source/lag_meter.hpp), and limits its reads to swim.replica-max-age-ms. It runs only with
+// Measures how old this replica's copy is (node/lag_meter.hpp), and limits its reads to swim.replica-max-age-ms. It runs only with
 // that setting, or in a remote region.
 //
 // The age holds for the slots that have been this shard's since before the measurement. Keys of a slot leave only after every replica
 // with a lease has seen that in the log. A replica without a lease may miss it, so any write that it then applies voids the age.
 #pragma once
 
+#include "core/node/lag_meter.hpp"
 #include "core/services/component.hpp"
-#include "core/source/lag_meter.hpp"
 
 namespace vswim::core {
 
@@ -28,7 +28,7 @@ class CopyAge : Component {
 
   struct Measurement {
     std::uint64_t session = 0;
-    source::LagMeter meter{};
+    LagMeter meter{};
     Instant next_request = Instant::long_ago();
     std::uint64_t revision = 0;  // of the log, from which the following were read
     SlotSet active{};

@@ -143,6 +143,7 @@ void add_region_facts(const Components& c, Facts& facts) {
   if (!c.local.primary_here) facts.occupied_slots = with_keys(c.local, ~facts.complete_slots);
   facts.unchanged_ms =
       static_cast<std::uint64_t>((c.local.clock.now - c.local.engine.offset_changed_at).ms());
+  facts.would_evict = c.local.engine.report.would_evict;
   facts.home = c.local.home_of(c.local.shard());
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }

@@ -83,6 +83,15 @@ std::string unseen_promotion(const Cluster& cluster, const RegionMove& move) {
          "discarded.\n";
 }
 
+std::string remark_on_outage(const Cluster& cluster, const RegionMove& move) {
+  const auto is_down = [&](const Shard& shard) {
+    return shard.slots.any() && !shard.is_replaced && shard.home == move.to && !is_serving(shard);
+  };
+  return std::ranges::any_of(cluster.shards, is_down)
+             ? "But a shard whose home is here has no primary that serves. SWIM.STATUS says why.\n"
+             : "";
+}
+
 // A substitute would give way when the lost region returns. These writes turn it into a takeover, which does not.
 contract::Batch endorsed_substitutes(const LocalNode& local, const Cluster& cluster, const RegionMove& move) {
   const auto is_lost = [&](const NodeId& node) {
@@ -188,9 +197,9 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
               " returns, and writes that only it has are lost.\n";
   }
   if (plan.changes.empty())
-    return finish(text_reply(
-        "No shard is left to move to " + move.to + ".\n" + result + unseen_promotion(cluster, move),
-        client.is_plain));
+    return finish(text_reply("No shard is left to move to " + move.to + ".\n" + result +
+                                 remark_on_outage(cluster, move) + unseen_promotion(cluster, move),
+                             client.is_plain));
   for (const auto& change : plan.changes) result += change.description + ".\n";
   for (const auto& loss : plan.losses) result += loss + ".\n";
   for (const auto& obstacle : plan.obstacles) result += obstacle + ", and is left out.\n";

@@ -39,8 +39,8 @@ bool would_refuse_writes(const Shard& shard, const Node& successor) {
 // The coordinator takes over its own shard, because a server that gets a new primary ends the waits of its clients.
 const Node* planned_successor(const Shard& shard, const RegionMove& move) {
   const auto rank = [&](const Node& node) {
-    return std::tuple(can_be_handed_to(node, move.to), !node.no_failover, !node.draining,
-                      node.id == move.coordinator, node.id);
+    return std::tuple(can_be_handed_to(node, move.to), node.facts && !node.facts->would_evict,
+                      !node.no_failover, !node.draining, node.id == move.coordinator, node.id);
   };
   const Node& best = *std::ranges::max_element(shard.nodes, {}, rank);
   return can_be_handed_to(best, move.to) ? &best : nullptr;
@@ -157,6 +157,11 @@ std::string avoidable_loss(const Shard& shard, const Node& successor, const Regi
   return "has only an empty copy of unknown age in " + successor.region + ", so a promotion loses its keys";
 }
 
+std::string eviction_text(const std::string& shard, const Node& successor) {
+  return shard + " would lose keys by eviction, because " + successor.address +
+         " is far over its maxmemory (raise that setting first)";
+}
+
 std::string describe_copy(const Facts& facts) {
   if (facts.age_ms != 0) return "with a copy that is at most " + std::to_string(facts.age_ms) + " ms old";
   return "with a copy of unknown age that has " + std::to_string(facts.keys) +
@@ -242,8 +247,14 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
           remark_on_barred_replicas(shard, move.to));
       continue;
     }
+    const bool evicts = successor->facts->would_evict;
+    if (evicts)
+      (move.may_take_over ? plan.losses : plan.obstacles).push_back(eviction_text(name, *successor));
+    if (evicts && !move.may_take_over) continue;
     const auto age_ms = successor->facts->age_ms;
-    const std::string how = takes_over ? describe_copy(*successor->facts) : "without loss";
+    const std::string how = takes_over ? describe_copy(*successor->facts)
+                            : evicts   ? "with all its writes"
+                                       : "without loss";
     plan.changes.push_back(
         {shard.id, successor->id, {}, joined(std::array{name, "moves to " + successor->address, how}, " ")});
     if (lacks_replicas)

@@ -436,6 +436,7 @@ core::EngineReport Engine::report(Instant now) {
   report.syncing_replicas = info.replicas - info.replicas_online;
   if (info.is_replica && info.link_up && own_end_.empty()) own_end_ = find_own_end();
   if (info.is_replica && info.link_up) report.link = own_end_;
+  report.would_evict = info.is_replica && !loading_ && refusals_.replica_would_evict();
   if (loading_) {
     next_refusal_ = now;
   } else if (now >= next_refusal_ || info.is_replica != refusal_of_replica_) {

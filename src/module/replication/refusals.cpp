@@ -37,6 +37,12 @@ std::string Refusals::of_replica(Instant now) {
   return disk_is_full_ ? "NOSPACE" : "";
 }
 
+// The replica of a full cache is often slightly over the limit, even though its primary has the same one.
+bool Refusals::replica_would_evict() const {
+  constexpr float tolerated_ratio = 1.1F;
+  return api_.GetUsedMemoryRatio() > tolerated_ratio && could_evict();
+}
+
 // A new dump is written beside the old one. The server's working directory is its `dir`.
 bool Refusals::next_save_would_fail() const {
   constexpr std::uintmax_t least_room = 64 << 10;

@@ -16,6 +16,7 @@ class Refusals {
   // The code of the error, such as "OOM", or an empty string. `replicas`: so many of its connections are those of replicas.
   std::string of_primary(Instant now, std::uint32_t replicas);
   std::string of_replica(Instant now);  // what it would refuse writes with as a primary
+  bool replica_would_evict() const;
 
  private:
   std::string of_small_write() const;

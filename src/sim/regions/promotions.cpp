@@ -110,7 +110,12 @@ void RegionsRun::repeat_promotion(NodeIndex primary) {
 
 void RegionsRun::promote_with_force_if_needed(NodeIndex coordinator, Region lost) {
   std::vector<std::string> command{"REGION", "PROMOTE", "FROM", region_names[lost]};
-  if (cluster_.call(coordinator, command).value_or("").find("With FORCE") == std::string::npos) return;
+  auto reply = cluster_.call(coordinator, command).value_or("");
+  if (reply.find("try again in 10 s") != std::string::npos) {
+    cluster_.run_for(seconds(10));
+    reply = cluster_.call(coordinator, command).value_or("");
+  }
+  if (reply.find("With FORCE") == std::string::npos) return;
   command.emplace_back("FORCE");
   cluster_.call(coordinator, command);
 }

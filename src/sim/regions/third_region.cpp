@@ -13,7 +13,7 @@ void RegionsRun::set_region(const std::vector<NodeIndex>& nodes, const char* nam
 // Moves all homes to the region of `primary`. Returns the servers that stay in the other region, and those of the new one.
 std::array<std::vector<NodeIndex>, 2> RegionsRun::split_off_third_region(NodeIndex primary) {
   cluster_.call(primary, {"REGION", "SWITCHOVER"});
-  settle("a switchover");
+  settle("a switchover");  // If it fails, it records a violation, which ends the run after this event.
   std::vector<NodeIndex> second, third;
   std::set<ShardId> shards;
   for (const auto node : sides_[1 - region_of(primary)])

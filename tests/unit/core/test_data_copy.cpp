@@ -139,3 +139,27 @@ TEST_CASE("the version of a file is remembered although no report saw the sync t
   server.copy.on_in_sync();
   CHECK(server.copy.previous() == server.report.loaded);
 }
+
+TEST_CASE("pings do not count as writes, even across a change of the primary") {
+  StartedServer server;
+  const auto receive = [&](const DataVersion& version) {
+    server.report.offset = version.offset;
+    server.report.version = version;
+    server.copy.on_report(server.report);
+  };
+  server.report.is_replica = server.report.link_up = true;
+  server.copy.on_shard(server.here);
+  receive({"a", 3, 50});
+  server.copy.on_in_sync();
+  receive({"a", 3, 100});
+  receive({"a", 3, 114});
+  CHECK(server.copy.version_at_last_write() == DataVersion{"a", 3, 100});
+  receive({"b", 4, 128});
+  CHECK(server.copy.has_same_writes({"a", 3, 100}));
+  CHECK(server.copy.has_same_writes({"a", 3, 114}));
+  CHECK_FALSE(server.copy.has_same_writes({"a", 3, 99}));
+  CHECK_FALSE(server.copy.has_same_writes({"a", 3, 128}));  // That copy went on after the history had ended.
+  receive({"b", 4, 146});
+  CHECK_FALSE(server.copy.has_same_writes({"a", 3, 114}));
+  CHECK(server.copy.version_at_last_write() == DataVersion{"b", 4, 146});
+}

@@ -2,10 +2,10 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 
+#include "core/node/lag_meter.hpp"
 #include "core/protocol/reply_parser.hpp"
 #include "core/protocol/writer.hpp"
 #include "core/routing/routing_table.hpp"
-#include "core/source/lag_meter.hpp"
 #include "core/source/monitor.hpp"
 #include "source_texts.hpp"
 
