@@ -18,6 +18,12 @@ bool is_ahead(const LocalNode& local, const NodeId& replica, const NodeId& prima
   return theirs->history == local.view.offset(primary).value_or(OffsetRegister{}).history;
 }
 
+bool has_chosen_copy(const LocalNode& local, const PromotionRequest& request) {
+  if (!request.version.known()) return !request.has_keys || local.engine.report.keys > 0;
+  const Age age = compare(version_for_takeover(local), request.version);
+  return age == Age::equal || age == Age::newer;
+}
+
 }  // namespace
 
 std::string why_not_move_home(const LocalNode& local) {
@@ -104,6 +110,10 @@ void ManualFailover::on_message(const NodeId& from, const FailoverWish& request)
 void ManualFailover::on_message(const NodeId& from, const PromotionRequest& request) {
   if (view_.member(from) == nullptr || request.shard != local_.shard() || mode() == Mode::takeover) return;
   if (operations_.is_moving_node() || replaced_shards(local_).contains(local_.shard())) return;
+  if (!has_chosen_copy(local_, request) && VSWIM_RULE(region_chosen_copy))
+    return out_.note(
+        NoteLevel::info,
+        "promotion: this server no longer has the copy for which it was chosen; repeat the command");
   const auto reply = start(Mode::takeover);
   if (mode() == Mode::takeover) {
     attempt_->promotion = request;

@@ -107,7 +107,7 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   for (const auto& node : s_.members_seen) {
     const bool is_in_unknown_shard =
         view_.is_alive(node) && !view_.is_peer(node) && local_.slots_of(view_.member(node)->shard).none();
-    if (is_in_unknown_shard && VSWIM_RULE(restart_awaits_news)) nodes.insert(node);
+    if (is_in_unknown_shard && VSWIM_RULE(region_restart_news)) nodes.insert(node);
   }
   // A remote replica that seems to have failed may only be frozen for a moment. And what it has responded still holds if the link
   // fails.

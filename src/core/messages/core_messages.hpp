@@ -151,6 +151,9 @@ struct PromotionRequest {  // SWIM.REGION PROMOTE asks a replica for a takeover 
   ShardId shard;
   SlotSet slots;
   std::uint64_t unix_ms = 0;  // This is when the user gave the command, so it is the same for all shards.
+  // The replica was chosen for this copy, which it may have lost in a restart since then.
+  bool has_keys = false;
+  DataVersion version{};
 };
 using CoreMessage =
     std::variant<OffsetQuestion, OffsetAnswer, RestartNotice, RestartAnswer, ClaimQuestion, ClaimAnswer,

@@ -1,6 +1,5 @@
 #include "core/placement/draining.hpp"
 
-#include <ranges>
 #include <utility>
 
 #include "core/node/peers.hpp"
@@ -26,19 +25,23 @@ bool is_needed_in_its_region(const LocalNode& local, const std::vector<NodeId>& 
   const auto stays_near = [&](const NodeId& node) {
     return is_near(node) && !local.is_draining(node) && !local.says(node, &NodeInfo::arbiter);
   };
-  const auto servers = local.view.members() | std::views::keys;
+  const auto& servers = local.view.members();
+  const auto id = [](const auto& entry) { return entry.first; };
   const auto copies = std::ranges::count_if(remaining, is_near);
   const bool is_at_home = !local.is_remote(local.self());
   if (local.table.policy.has_one_shard && is_at_home) return copies <= local.settings.replicas;
-  if (copies == 0) return std::ranges::any_of(servers, stays_near) && VSWIM_RULE(region_drain_last_copy);
+  if (copies == 0) return std::ranges::any_of(servers, stays_near, id) && VSWIM_RULE(region_drain_last_copy);
   if (copies > 1 || !is_at_home || local.primary_here || local.settings.shards == 0 ||
       !VSWIM_RULE(region_drain_home_replica))
     return false;
   const auto places = places_of_free_servers(local);
-  return std::ranges::any_of(servers, [&](const NodeId& node) {
-    return stays_near(node) && std::ranges::count(remaining, node) == 0 &&
-           (local.view.is_peer(node) || joins_this_shard(local, places, node));
-  });
+  return std::ranges::any_of(
+      servers,
+      [&](const NodeId& node) {
+        return stays_near(node) && std::ranges::count(remaining, node) == 0 &&
+               (local.view.is_peer(node) || joins_this_shard(local, places, node));
+      },
+      id);
 }
 
 }  // namespace

@@ -255,8 +255,12 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
     const std::string how = takes_over ? describe_copy(*successor->facts)
                             : evicts   ? "with all its writes"
                                        : "without loss";
-    plan.changes.push_back(
-        {shard.id, successor->id, {}, joined(std::array{name, "moves to " + successor->address, how}, " ")});
+    plan.changes.push_back({shard.id,
+                            successor->id,
+                            {},
+                            joined(std::array{name, "moves to " + successor->address, how}, " "),
+                            successor->facts->keys > 0,
+                            successor->facts->version});
     if (lacks_replicas)
       plan.changes.back().description +=
           ", and refuses writes, and may not confirm reads, until you add a replica or lower "

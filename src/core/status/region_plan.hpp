@@ -17,6 +17,8 @@ struct HomeChange {
   NodeId successor;
   std::optional<SlotSet> slots;  // of a takeover. Without them, the primary hands over.
   std::string description;
+  bool has_keys = false;  // These two describe the copy of the successor.
+  DataVersion version{};
 };
 
 struct RegionPlan {

@@ -10,7 +10,7 @@ Ledger::Ledger(Cluster& cluster, Rng rng) : cluster_(cluster), rng_(rng) {
 
 void Ledger::start() {
   write(slots_[rng_.below(slots_.size())]);
-  for (const auto& slot : slots_) read(slot);
+  for (auto& slot : slots_) read(slot);
   cluster_.scheduler().after(microseconds(static_cast<std::int64_t>(rng_.below(40'000))),
                              [this] { start(); });
 }
@@ -33,8 +33,11 @@ void Ledger::write(UsedSlot& slot) {
 
 // It reads the routing table from outside, as a command does that comes first after a freeze. A write that a failover has lost is
 // not expected anywhere.
-void Ledger::read(const UsedSlot& slot) {
+void Ledger::read(UsedSlot& slot) {
   const auto server = server_of(slot.number);
+  if (server && std::exchange(slot.server, server) != server) {
+    for (auto& one : slot.writes) one.was_lost |= !cluster_.node(*server).engine().data().contains(one.key);
+  }
   for (NodeIndex index = 0; checks_reads && server && index < cluster_.size(); ++index) {
     auto& node = cluster_.node(index);
     if (!node.alive() || !node.core().routing().read_bound.is_set || !node.core().routing().replica_here)
@@ -50,7 +53,7 @@ void Ledger::read(const UsedSlot& slot) {
         static_cast<std::size_t>(std::ranges::partition_point(slot.writes, is_due) - slot.writes.begin());
     if (due == 0) continue;
     for (const auto* one : {&slot.writes[due - 1], &slot.writes[rng_.below(due)]}) {
-      if (!node.engine().data().contains(one->key) &&
+      if (!one->was_lost && !node.engine().data().contains(one->key) &&
           cluster_.node(*server).engine().data().contains(one->key))
         cluster_.oracle().violations.add("I35", node_name(index), cluster_.now(),
                                          "answers without " + one->key + ", which is " +

@@ -23,13 +23,16 @@ class Ledger {
   struct Write {
     std::string key;
     WorldTime acknowledged;
+    bool was_lost =
+        false;  // A later primary has served without it. A forced failover may still bring it back.
   };
   struct UsedSlot {
     core::Slot number = 0;
     std::vector<Write> writes{};
+    std::optional<NodeIndex> server{};
   };
   void write(UsedSlot& slot);
-  void read(const UsedSlot& slot);
+  void read(UsedSlot& slot);
 
   Cluster& cluster_;
   Rng rng_;

@@ -108,10 +108,31 @@ void RegionsRun::repeat_promotion(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
+// A replica restarts without its data just after it has been chosen. The other replicas of its shard must keep theirs.
+void RegionsRun::restart_chosen_replica(NodeIndex primary) {
+  const Region lost = region_of(primary), to = 1 - lost;
+  const auto copies = members(cluster_.shard_of(primary), to);
+  const WorldTime replicated = cluster_.now() - milliseconds(500);
+  ledger_.checks_reads = false;
+  for (const auto node : sides_[lost]) cluster_.crash(node);
+  const auto reply =
+      cluster_.call(any_of(sides_[to]), {"REGION", "PROMOTE", "FROM", region_names[lost]}).value_or("");
+  for (const auto node : copies) {
+    if (reply.find("moves to " + cluster_.node(node).config().bus.ip_text() + ":") == std::string::npos)
+      continue;
+    cluster_.crash(node);
+    cluster_.restart(node, {.with_data = false, .exact_data = false, .loading = {}});
+  }
+  cluster_.run_for(seconds(15));
+  if (!promote_until_served(to) || !settle("the restart of a chosen replica")) return;
+  ledger_.expect_writes(began_, replicated, "the restart of a chosen replica");
+  ledger_.checks_reads = true;
+}
+
 void RegionsRun::promote_with_force_if_needed(NodeIndex coordinator, Region lost) {
   std::vector<std::string> command{"REGION", "PROMOTE", "FROM", region_names[lost]};
   auto reply = cluster_.call(coordinator, command).value_or("");
-  if (reply.find("try again in 10 s") != std::string::npos) {
+  for (int attempt = 0; attempt < 3 && reply.find("try again in 10 s") != std::string::npos; ++attempt) {
     cluster_.run_for(seconds(10));
     reply = cluster_.call(coordinator, command).value_or("");
   }
