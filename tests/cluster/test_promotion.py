@@ -213,6 +213,27 @@ def test_the_status_says_how_to_close_a_slot_that_was_moving_to_a_lost_region():
         equal(wait_until(lambda: source.call("SET", tag_of(0), "value"), "a write"), "OK", "the reply")
 
 
+def test_the_status_says_how_to_get_back_the_keys_that_were_arriving_from_a_lost_region():
+    with TwoRegions(1, 2) as cluster:
+        lost, target, copy = cluster
+        cluster.assemble([lost, copy], [target]).wait_homes(cluster.east, cluster.west)
+        key, lost_id = tag_of(0), lost.id()
+        wait_until(lambda: lost.call("SET", key, "value"), "a write")
+        target.call("CLUSTER", "SETSLOT", 0, "IMPORTING", lost_id)
+        lost.call("CLUSTER", "SETSLOT", 0, "MIGRATING", target.id())
+        lost.call("MIGRATE", target.host, target.port, key, 0, 10_000)
+        cluster.wait_replicated()
+        lost.lose()
+        move(target, *PROMOTE)
+        cluster.wait_homes(cluster.west, cluster.west)
+        wait_for_status(target, "slots 0 are still open", f"valkey-cli --cluster fix {address_text(target)}")
+        wait_until(lambda: target.call("CLUSTER", "FORGET", lost_id), "the lost server is forgotten", LIMIT_S)
+        wait_until(lambda: lost_id not in copy.nodes(), "every server has forgotten it", LIMIT_S)
+        said = target.cli("--cluster", "fix", address_text(target)).stdout
+        check("value" in (copy.ask("GET", key), target.ask("GET", key)), f"the key is missing after:\n{said}")
+        check("-<-" not in target.call("CLUSTER", "NODES"), "the slot is still open")
+
+
 def test_forgotten_servers_do_not_form_their_shard_again():
     with TwoRegions(2, 2).assemble() as cluster:
         east, west = cluster.east, cluster.west

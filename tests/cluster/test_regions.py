@@ -154,15 +154,15 @@ def test_a_switchover_does_not_count_a_replica_without_a_link():
         check_error(successor.ask("CLUSTER", "FAILOVER"), "ERR the shard would refuse writes", "the move of a single shard")
 
 
-def test_a_switchover_to_smaller_servers_is_refused():
-    with TwoRegions(1, 1, {"maxmemory-policy": "allkeys-lru"}).assemble() as cluster:
+@pytest.mark.parametrize("policy, problem", [("allkeys-lru", "would lose keys"), ("noeviction", "would refuse writes")])
+def test_a_switchover_to_smaller_servers_is_refused(policy, problem):
+    with TwoRegions(1, 1, {"maxmemory-policy": policy}).assemble() as cluster:
         (primary,), (small,) = cluster.east, cluster.west
         small.call("CONFIG", "SET", "maxmemory", "10mb")
         wait_until(lambda: primary.call("SETRANGE", "key", 20 << 20, "x"), "a write")
-        wait_until(lambda: all(node.get("keys") for node in report(small, "SWIM.STATUS")["shards"][0]["nodes"]),
-                   "the status shows the key on both servers", LIMIT_S)
-        check_refusal(small, ["SWITCHOVER"], "far over its maxmemory")
-        check_error(small.ask("CLUSTER", "FAILOVER"), "ERR the shard would lose keys", "the move of a single shard")
+        wait_for_status(small, "if region west became its home", problem)
+        check_refusal(small, ["SWITCHOVER"], "maxmemory")
+        check_error(small.ask("CLUSTER", "FAILOVER"), f"ERR the shard {problem}", "the move of a single shard")
         small.call("CONFIG", "SET", "maxmemory", 0)
         wait_until(lambda: "is complete" in str(ask_patiently(small, "SWIM.REGION", "SWITCHOVER")), "the switchover", LIMIT_S)
         equal(small.call("DBSIZE"), 1, "the number of keys")
@@ -194,6 +194,15 @@ def test_a_switchover_is_undone_at_once():
             reply = move(home[0], "SWITCHOVER")
             check(f"moves to {home[0].host}" in reply, reply)
             home.primary()
+
+
+def test_a_switchover_waits_for_one_in_the_other_direction():
+    with TwoRegions(2, 1, {"swim.lease-ttl-ms": 5000}).assemble() as cluster:
+        cluster.wait_homes(cluster.east)
+        cluster.west[0].call("CLUSTER", "FAILOVER")
+        reply = move(cluster.east[1], "SWITCHOVER")
+        check(f"moves to {cluster.east[0].host}" in reply, reply)
+        cluster.wait_homes(cluster.east)
 
 
 def test_a_switchover_does_not_depose_a_busy_primary():

@@ -33,6 +33,9 @@ std::string why_not_move_home(const LocalNode& local) {
   if (local.engine.report.would_evict)
     return "the shard would lose keys by eviction, because this replica is far over its maxmemory; raise "
            "that setting first";
+  if (local.lacks_room())
+    return "the shard would refuse writes, because this replica lacks memory or disk space (" +
+           local.engine.report.refusal + ")";
   const auto could_confirm = [&](const NodeId& peer) {
     return !regions_differ(local.region_of(peer), local.settings.region) &&
            !local.says(peer, &NodeInfo::no_failover) && !local.says(peer, &NodeInfo::lacks_link);

@@ -22,6 +22,17 @@ std::map<ShardId, Founding> live_takeovers(const LocalNode& local) {
   return takeovers;
 }
 
+// After the loss of a region, SWIM may have too few servers left to confirm a suspicion, and then takes long to declare a failure.
+bool may_have_running_member(const LocalNode& local, const ShardId& shard) {
+  constexpr Duration longest_suspicion = seconds(5);
+  return std::ranges::any_of(local.view.members_of(shard), [&](const NodeId& node) {
+    const auto& member = *local.view.member(node);
+    return member.health == contract::Health::ok ||
+           (member.health == contract::Health::pfail &&
+            local.clock.now < member.suspected_at + longest_suspicion);
+  });
+}
+
 }  // namespace
 
 std::string intent_key(const NodeId& node) { return "takeover-by:" + node.hex(); }
@@ -40,7 +51,7 @@ std::set<ShardId> replaced_shards(const LocalNode& local) {
   std::set<ShardId> replaced;
   for (const auto& [shard, members] : local.view.shards()) {
     const auto successor = successor_of(local, shard);
-    if (successor && local.has_live_member(*successor)) replaced.insert(shard);
+    if (successor && may_have_running_member(local, *successor)) replaced.insert(shard);
   }
   for (const auto& [shard, founding] : live_takeovers(local)) {
     if (VSWIM_RULE(region_promotes_once)) replaced.insert(founding.of);

@@ -107,20 +107,6 @@ bool has_no_room(const Finding& finding) {
          finding.shards.front()->primary()->facts->refusal == no_room;
 }
 
-// By the code of the server's own error for writes; none: too few replicas for swim.min-sync-replicas.
-std::string why_refused(const Node& primary) {
-  const auto& code = primary.facts->refusal;
-  if (code == "OOM") return primary.address + " has reached maxmemory and cannot evict any keys (OOM)";
-  if (code == "MISCONF") return primary.address + " could not save its data to its disk (MISCONF)";
-  if (code == "NOSPACE") return primary.address + " has too little room on its disk to save its data";
-  if (code == "BUSY")
-    return primary.address + " has been running one script for longer than busy-reply-threshold (BUSY)";
-  if (code == "NOREPLICAS") return "fewer replicas are in sync than min-replicas-to-write (NOREPLICAS)";
-  if (code == no_room) return primary.address + " has reached maxclients or its limit of file descriptors";
-  return code.empty() ? "fewer replicas than swim.min-sync-replicas are in sync"
-                      : primary.address + " answers " + code;
-}
-
 std::string remedy_of_script(const Cluster& cluster, const Shard& shard, const Node& busy) {
   const auto kill = at(busy, "SCRIPT KILL") + " (FUNCTION KILL for a function)";
   if (&busy != shard.primary())
@@ -359,6 +345,20 @@ std::string last_resort_when_cut_off(const Cluster& cluster, const Finding& find
 }
 
 }  // namespace
+
+// By the code of the server's own error for writes; none: too few replicas for swim.min-sync-replicas.
+std::string why_refused(const Node& primary) {
+  const auto& code = primary.facts->refusal;
+  if (code == "OOM") return primary.address + " has reached maxmemory and cannot evict any keys (OOM)";
+  if (code == "MISCONF") return primary.address + " could not save its data to its disk (MISCONF)";
+  if (code == "NOSPACE") return primary.address + " has too little room on its disk to save its data";
+  if (code == "BUSY")
+    return primary.address + " has been running one script for longer than busy-reply-threshold (BUSY)";
+  if (code == "NOREPLICAS") return "fewer replicas are in sync than min-replicas-to-write (NOREPLICAS)";
+  if (code == no_room) return primary.address + " has reached maxclients or its limit of file descriptors";
+  return code.empty() ? "fewer replicas than swim.min-sync-replicas are in sync"
+                      : primary.address + " answers " + code;
+}
 
 const Node& contact(const Cluster& cluster) {
   for (const auto& shard : cluster.shards) {

@@ -144,6 +144,13 @@ void add_region_facts(const Components& c, Facts& facts) {
   facts.unchanged_ms =
       static_cast<std::uint64_t>((c.local.clock.now - c.local.engine.offset_changed_at).ms());
   facts.would_evict = c.local.engine.report.would_evict;
+  for (const Slot slot : slot_list(facts.arriving_slots)) {
+    const auto& entry = slots.at(slot);
+    facts.orphaned_imports[slot] =
+        entry.state == SlotState::importing &&
+        (c.local.view.members_of(entry.peer).empty() || successor_of(c.local, entry.peer));
+  }
+  facts.may_be_primary = c.local.is_named() || c.changes.manual.mode();
   facts.home = c.local.home_of(c.local.shard());
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
 }

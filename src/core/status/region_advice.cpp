@@ -119,6 +119,15 @@ void warn_of_open_slots(const Cluster& cluster, const Shard& shard, std::vector<
                        "each of them, run " +
                        at(*shard.primary(), "CLUSTER SETSLOT <slot> STABLE"));
   }
+  if (const auto& slots = shard.primary()->facts->orphaned_imports; slots.any())
+    warnings.push_back(
+        "slots " + slots_shown(slots) + " are still open on " + shard.primary()->address +
+        ", which was importing them from a shard that has been lost. Once the lost servers have returned or "
+        "been forgotten, valkey-cli --cluster fix " +
+        shard.primary()->address +
+        " brings the keys of each slot together and closes it. To close a slot without the imported keys, "
+        "run " +
+        at(*shard.primary(), "CLUSTER SETSLOT <slot> STABLE"));
 }
 
 }  // namespace
@@ -136,6 +145,17 @@ std::set<std::string> data_regions(const Cluster& cluster) {
 
 const Node* best_copy(const Shard& shard, const std::string& region) {
   return newest_copy(shard, [&](const Node& node) { return node.region == region && node.facts->has_copy; });
+}
+
+std::string problem_as_primary(const Node& replica) {
+  if (!replica.facts) return "";
+  if (replica.facts->would_evict)
+    return "would lose keys by eviction, because " + replica.address +
+           " is far over its maxmemory (raise that setting first)";
+  if (replica.facts->refusal == "NOAUTH")
+    return "may lose a replica, because " + replica.address +
+           " has a primaryauth (masterauth) that its own ACL rejects";
+  return replica.facts->refusal.empty() ? "" : "would refuse writes, because " + why_refused(replica);
 }
 
 std::string remark_on_barred_replicas(const Shard& shard, const std::string& region) {
@@ -211,7 +231,7 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
 std::vector<std::string> region_warnings(const Cluster& cluster) {
   const auto regions = data_regions(cluster);
   if (regions.empty() || !cluster.asked) return {};
-  std::vector<std::string> warnings, without_region;
+  std::vector<std::string> warnings, without_region, problems;
   std::set<std::string> homes;
   std::map<std::string, std::vector<std::string>> not_copied;
   for (const auto& shard : cluster.shards) {
@@ -221,6 +241,11 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);
     warn_of_open_slots(cluster, shard, warnings);
+    const auto unfit = std::ranges::find_if(
+        shard.nodes, [](const Node& node) { return node.is_remote && !problem_as_primary(node).empty(); });
+    if (unfit != shard.nodes.end())
+      problems.push_back("if region " + unfit->region + " became its home, " + shard_name(cluster, shard) +
+                         " " + problem_as_primary(*unfit));
     const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
     if (is_serving(shard) && std::ranges::none_of(shard.nodes, stays_at_home) &&
         std::ranges::any_of(shard.nodes, [](const Node& node) { return !node.draining; }))
@@ -235,6 +260,7 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
         not_copied[region].push_back(shard_name(cluster, shard));
     }
   }
+  if (!problems.empty()) warnings.push_back(joined_briefly(problems, 3, "; "));
   if (!without_region.empty())
     warnings.push_back("swim.region is not set on " + some_of(without_region) +
                        ", so votes and failovers may go there from any region");

@@ -125,6 +125,19 @@ bool members_know_home(const Shard& shard) {
   });
 }
 
+// The plan should wait for a switchover in the other direction, or it would find nothing to move. A promotion also waits until a
+// silent primary has either answered or failed.
+bool is_too_early(const Cluster& cluster, const RegionMove& move) {
+  const auto takes_over = [](const Node& node) {
+    return node.is_remote && node.facts && node.facts->may_be_primary;
+  };
+  return std::ranges::any_of(cluster.shards, [&](const Shard& shard) {
+    if (shard.is_replaced) return false;
+    if (shard.home == move.to) return std::ranges::any_of(shard.nodes, takes_over);
+    return move.may_take_over && !move.is_forced && shard.home == move.from && may_have_busy_primary(shard);
+  });
+}
+
 const Shard* shard_of(const Cluster& cluster, const NodeId& node) {
   const auto found = std::ranges::find_if(cluster.shards, [&](const Shard& shard) {
     return std::ranges::count(shard.nodes, node, &Node::id) > 0;
@@ -178,7 +191,10 @@ void RegionCommand::on_status(const Cluster& cluster, Instant requested_at) {
   });
   if (!attempt_ || attempt_->client.since > requested_at) return;
   attempt_->next_status = now_ + status_interval;
-  attempt_->open.empty() ? begin(cluster, requested_at) : check_progress(cluster);
+  if (!attempt_->open.empty()) return check_progress(cluster);
+  constexpr Duration longest_failover = seconds(6);
+  if (now_ >= attempt_->client.since + longest_failover || !is_too_early(cluster, attempt_->move))
+    begin(cluster, requested_at);
 }
 
 void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {

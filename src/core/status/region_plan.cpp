@@ -133,7 +133,10 @@ bool is_much_newer(const Facts& other, const Facts& chosen) {
 
 std::string newer_copy(const Shard& shard, const Node& successor, const RegionMove& move) {
   for (const auto& node : shard.nodes) {
-    if (node.facts && is_much_newer(*node.facts, *successor.facts))
+    // Any lead counts in the region that is said to be lost, because it may consist of confirmed writes.
+    const bool is_ahead_at_home = node.facts && node.region == move.from && node.facts->has_copy &&
+                                  supersedes(node.facts->version, successor.facts->version);
+    if (is_ahead_at_home || (node.facts && is_much_newer(*node.facts, *successor.facts)))
       return "has a newer copy on " + node.address + " in " + node.region;
     if (node.facts && node.facts->loading)
       return "may have a newer copy that " + node.address + " is still loading";
@@ -145,6 +148,9 @@ std::string newer_copy(const Shard& shard, const Node& successor, const RegionMo
 
 // Returns what a promotion of `successor` would lose, unless that is only the last moments.
 std::string avoidable_loss(const Shard& shard, const Node& successor, const RegionMove& move) {
+  if (may_have_busy_primary(shard))
+    return "has a primary that does not answer, but has not failed (it may be in a slow command), so a "
+           "promotion may lose writes needlessly";
   if (const auto newer = newer_copy(shard, successor, move); !newer.empty())
     return newer + ", which a promotion discards";
   // Those servers may have returned and served without knowing of the takeover that created this shard.
@@ -157,24 +163,24 @@ std::string avoidable_loss(const Shard& shard, const Node& successor, const Regi
   return "has only an empty copy of unknown age in " + successor.region + ", so a promotion loses its keys";
 }
 
-std::string eviction_text(const std::string& shard, const Node& successor) {
-  return shard + " would lose keys by eviction, because " + successor.address +
-         " is far over its maxmemory (raise that setting first)";
-}
-
 std::string describe_copy(const Facts& facts) {
   if (facts.age_ms != 0) return "with a copy that is at most " + std::to_string(facts.age_ms) + " ms old";
   return "with a copy of unknown age that has " + std::to_string(facts.keys) +
          (facts.keys == 1 ? " key" : " keys");
 }
 
-// Its servers do not accept another promotion until the successor's have been declared failed.
+// Its servers do not accept another promotion until the successor's have failed, or have been suspected for a while.
 bool awaits_silent_successor(const Cluster& cluster, const Shard& shard) {
   const Shard* successor = shard.successor ? cluster.find(*shard.successor) : nullptr;
   return shard.is_replaced && shard.word() != nullptr && successor != nullptr && successor->word() == nullptr;
 }
 
 std::string why_no_move(const Shard& shard, const RegionMove& move) {
+  for (const auto& node : shard.nodes) {
+    if (is_serving(shard) && node.region == move.to && node.facts && node.facts->in_sync &&
+        !node.facts->refusal.empty())
+      return problem_as_primary(node);
+  }
   if (is_serving(shard)) return "has no replica in " + move.to + " that is in sync and could accept writes";
   if (!move.may_take_over) return "has no primary that answers and serves";
   const auto silent = std::ranges::find_if(
@@ -221,6 +227,12 @@ void group_around_lost_successors(Cluster& cluster, const RegionMove& move) {
 
 }  // namespace
 
+bool may_have_busy_primary(const Shard& shard) {
+  const auto has_lease = [](const Node& node) { return node.facts && node.facts->lease_ms > 0; };
+  return shard.has_primary && !shard.primary()->facts && !shard.primary()->failed() &&
+         std::ranges::any_of(shard.nodes, has_lease) && VSWIM_RULE(region_busy_primary);
+}
+
 RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
   if (move.may_take_over) group_around_lost_successors(cluster, move);
   RegionPlan plan;
@@ -249,7 +261,8 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
     }
     const bool evicts = successor->facts->would_evict;
     if (evicts)
-      (move.may_take_over ? plan.losses : plan.obstacles).push_back(eviction_text(name, *successor));
+      (move.may_take_over ? plan.losses : plan.obstacles)
+          .push_back(name + " " + problem_as_primary(*successor));
     if (evicts && !move.may_take_over) continue;
     const auto age_ms = successor->facts->age_ms;
     const std::string how = takes_over ? describe_copy(*successor->facts)
@@ -268,6 +281,8 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
           "min-replicas-to-write" +
           remark_on_barred_replicas(shard, move.to);
     if (!takes_over) continue;
+    if (!evicts && !successor->facts->refusal.empty())
+      plan.changes.back().description += ", but " + problem_as_primary(*successor);
     if (const auto loss = avoidable_loss(shard, *successor, move); !loss.empty())
       plan.losses.push_back(joined(std::array{name, loss}, " "));
     copies.emplace_back(&shard, &*successor->facts);

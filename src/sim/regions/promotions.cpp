@@ -108,6 +108,23 @@ void RegionsRun::repeat_promotion(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
+// The home is not lost after all. Its primary is only in a slow command, and the remote replicas lag.
+void RegionsRun::promote_beside_busy_primary(NodeIndex primary) {
+  const Region home = region_of(primary);
+  for (const auto replica : members(cluster_.shard_of(primary), 1 - home))
+    cluster_.network().delay_replication(primary, replica, cluster_.now() + seconds(3));
+  cluster_.run_for(milliseconds(300));
+  for (const auto replica : members(cluster_.shard_of(primary), home)) {
+    if (replica != primary && rng_.below(2) == 0) cluster_.pause_main(replica, seconds(2));
+  }
+  cluster_.pause_main(primary, milliseconds(1'500) + up_to(seconds(3)));
+  const WorldTime paused = cluster_.now();
+  cluster_.node(any_of(sides_[1 - home])).command({"REGION", "PROMOTE", "FROM", region_names[home]}, {});
+  cluster_.run_for(seconds(20));
+  if (settle("a promotion beside a busy primary"))
+    ledger_.expect_writes(began_, paused, "a promotion beside a busy primary");
+}
+
 // A replica restarts without its data just after it has been chosen. The other replicas of its shard must keep theirs.
 void RegionsRun::restart_chosen_replica(NodeIndex primary) {
   const Region lost = region_of(primary), to = 1 - lost;
@@ -132,7 +149,7 @@ void RegionsRun::restart_chosen_replica(NodeIndex primary) {
 void RegionsRun::promote_with_force_if_needed(NodeIndex coordinator, Region lost) {
   std::vector<std::string> command{"REGION", "PROMOTE", "FROM", region_names[lost]};
   auto reply = cluster_.call(coordinator, command).value_or("");
-  for (int attempt = 0; attempt < 3 && reply.find("try again in 10 s") != std::string::npos; ++attempt) {
+  if (reply.find("try again in 10 s") != std::string::npos) {
     cluster_.run_for(seconds(10));
     reply = cluster_.call(coordinator, command).value_or("");
   }

@@ -93,9 +93,10 @@ void RegionsRun::run_single_events() {
                    &RegionsRun::promote_after_unlogged_move, &RegionsRun::forget_promoted_region,
                    &RegionsRun::rebuild_lost_region, &RegionsRun::create_cluster_at_lost_address});
   for (int weight = 0; has_slow_links() && weight < 4; ++weight)
-    events.insert(events.end(),
-                  {&RegionsRun::slow_down_home, &RegionsRun::restart_home,
-                   &RegionsRun::promote_beside_newer_region, &RegionsRun::restart_chosen_replica});
+    events.insert(
+        events.end(),
+        {&RegionsRun::slow_down_home, &RegionsRun::restart_home, &RegionsRun::promote_beside_newer_region,
+         &RegionsRun::restart_chosen_replica, &RegionsRun::promote_beside_busy_primary});
   if (has_third_region()) {
     events.insert(events.end(), 5, &RegionsRun::promote_two_regions);
     events.insert(events.end(), 5, &RegionsRun::return_to_unknown_promotion);

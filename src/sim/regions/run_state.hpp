@@ -65,6 +65,7 @@ class RegionsRun {
   void repeat_while_news_is_late(const std::vector<std::string>& command, Region to);
   void promote(NodeIndex primary);
   void repeat_promotion(NodeIndex primary);
+  void promote_beside_busy_primary(NodeIndex primary);
   void restart_chosen_replica(NodeIndex primary);
   void promote_with_force_if_needed(NodeIndex coordinator, Region lost);
   bool promote_until_served(Region to);
