@@ -27,6 +27,16 @@ void RegionsRun::promote_while_newest_copy_is_down(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
+// A replica that never saves still has the file of its full sync, from when the shard was empty.
+void RegionsRun::restart_with_empty_file(NodeIndex node) {
+  auto file = cluster_.node(node).engine().image();
+  file.data = {};
+  file.history = std::string(file.history.size(), '0');
+  file.offset = file.version.offset = 1;
+  cluster_.crash(node);
+  cluster_.restart(node, {.loading = {}, .dump = std::move(file)});
+}
+
 // The remote replicas of a shard restart with empty files while the link is down. A promotion would empty the home when it returns.
 void RegionsRun::promote_empty_copies(NodeIndex primary) {
   const Region home = region_of(primary);
@@ -34,15 +44,7 @@ void RegionsRun::promote_empty_copies(NodeIndex primary) {
   ledger_.checks_reads = false;
   cluster_.split(sides_[0], sides_[1]);
   const WorldTime cut = cluster_.now();
-  for (const auto node : copies) {
-    // A replica that never saves still has the file of its full sync, from when the shard was empty.
-    auto file = cluster_.node(node).engine().image();
-    file.data = {};
-    file.history = std::string(file.history.size(), '0');
-    file.offset = file.version.offset = 1;
-    cluster_.crash(node);
-    cluster_.restart(node, {.loading = {}, .dump = std::move(file)});
-  }
+  for (const auto node : copies) restart_with_empty_file(node);
   cluster_.run_for(seconds(1) + up_to(seconds(10)));
   cluster_.call(any_of(sides_[1 - home]), {"REGION", "PROMOTE", "FROM", region_names[home]});
   cluster_.run_for(seconds(8));

@@ -135,10 +135,8 @@ void RegionsRun::restart_chosen_replica(NodeIndex primary) {
   const auto reply =
       cluster_.call(any_of(sides_[to]), {"REGION", "PROMOTE", "FROM", region_names[lost]}).value_or("");
   for (const auto node : copies) {
-    if (reply.find("moves to " + cluster_.node(node).config().bus.ip_text() + ":") == std::string::npos)
-      continue;
-    cluster_.crash(node);
-    cluster_.restart(node, {.with_data = false, .exact_data = false, .loading = {}});
+    if (reply.find("moves to " + cluster_.node(node).config().bus.ip_text() + ":") != std::string::npos)
+      restart_with_empty_file(node);
   }
   cluster_.run_for(seconds(15));
   if (!promote_until_served(to) || !settle("the restart of a chosen replica")) return;

@@ -74,6 +74,7 @@ class RegionsRun {
 
   // damaged_regions.cpp
   void promote_while_newest_copy_is_down(NodeIndex primary);
+  void restart_with_empty_file(NodeIndex node);
   void promote_empty_copies(NodeIndex primary);
   void promote_after_unlogged_move(NodeIndex primary);
   void replace_server(NodeIndex node);
