@@ -234,6 +234,24 @@ def test_the_status_says_how_to_get_back_the_keys_that_were_arriving_from_a_lost
         check("-<-" not in target.call("CLUSTER", "NODES"), "the slot is still open")
 
 
+def test_a_promoted_copy_deletes_the_keys_of_a_slot_that_has_moved_away():
+    with TwoRegions(1, 2) as cluster:
+        lost, target, copy = cluster
+        cluster.assemble([lost, copy], [target]).wait_homes(cluster.east, cluster.west)
+        for slot in (0, 1):
+            wait_until(lambda: lost.call("SET", tag_of(slot), "value"), "a write")
+        cluster.wait_replicated()
+        copy.call("CONFIG", "SET", "masterauth", "wrong")
+        copy.call("CLIENT", "KILL", "TYPE", "MASTER")
+        lost.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", target.id())
+        wait_until(lambda: target.call("GET", tag_of(0)), "the slot has moved", LIMIT_S)
+        equal(copy.call("DBSIZE"), 2, "the number of keys in the outdated copy")
+        lost.lose()
+        move(target, *PROMOTE)
+        wait_until(lambda: copy.call("KEYS", "*") == [tag_of(1)], "only the key that has not moved is left", LIMIT_S)
+        wait_for_status(copy, "the slots had moved there before this copy was promoted")
+
+
 def test_forgotten_servers_do_not_form_their_shard_again():
     with TwoRegions(2, 2).assemble() as cluster:
         east, west = cluster.east, cluster.west
@@ -386,6 +404,23 @@ def test_promote_lets_a_substitute_win():
         cluster.restore()
         cluster.wait_homes(cluster.west)
         equal(wait_until(lambda: remote.call("GET", "key"), "west serves"), "value", "the key")
+
+
+def test_promote_needs_force_while_the_replica_still_receives_writes():
+    with TwoRegions(2, 1).assemble() as cluster:
+        east, (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        with NumberedWriter(east, "key", east) as writer:
+            writer.wait_for_writes()
+            ports = ", ".join(str(server.bus_port) for server in cluster)
+            for region in (east, cluster.west):
+                other = (cluster.west if region is east else east).place.address
+                for end in ("sport", "dport"):
+                    region.place.nft(f"add rule inet faults arriving ip saddr {other} th {end} {{ {ports} }} drop")
+            wait_for_status(remote, "do not promote", "is still replicating from it")
+            check_refusal(remote, PROMOTE, "seems to be running")
+            writer.wait_for_writes()
+        equal(remote.role(), "slave", "the role of the remote replica")
 
 
 def test_promote_needs_force_if_a_stopped_server_may_have_a_newer_copy():

@@ -205,14 +205,22 @@ def test_a_switchover_waits_for_one_in_the_other_direction():
         cluster.wait_homes(cluster.east)
 
 
-def test_a_switchover_does_not_depose_a_busy_primary():
-    with TwoRegions(1, 1, {"busy-reply-threshold": 100, "swim.core-stall-limit-ms": 60_000}).assemble() as cluster:
+def test_a_switchover_is_refused_before_there_are_shards():
+    with TwoRegions(1, 1).start() as cluster:
+        check_refusal(cluster.east[0], ["SWITCHOVER"], "slots have no shard yet")
+
+
+def test_only_a_forced_promotion_deposes_a_busy_primary():
+    with TwoRegions(1, 1, {"busy-reply-threshold": 100}).assemble() as cluster:
         primary, remote = cluster
         cluster.wait_homes(cluster.east)
         (client := primary.connect()).send(["EVAL", "while true do end", 0])
         wait_until(lambda: str(primary.ask("PING")).startswith("BUSY"), "the script runs")
-        check_error(ask_patiently(remote, "SWIM.REGION", "SWITCHOVER"), ("PARTIAL", "ERR nothing was changed"))
+        check_refusal(remote, ["SWITCHOVER"], "running one script")
+        check_refusal(remote, PROMOTE, "loses the writes of a script")
         equal(remote.role(), "slave", "the role of the remote replica")
+        move(remote, *PROMOTE, "FORCE")
+        wait_until(lambda: remote.call("SET", "key", "value"), "a write in west", LIMIT_S)
         client.close()
 
 

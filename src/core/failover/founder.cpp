@@ -40,6 +40,7 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
                           next_attempt(local_, old),
                           by_user ? lowest_claim(local_, old, ordered_ms) : 0};
   has_founded_ = has_resumed_ = true;
+  leftovers_.on_founding(founding);
   if (by_user)
     operations_.save_gossip({local_.gossip_write(intent_key(local_.self()), founding_text(founding))});
   const auto then = [this, founding](const contract::Completed& done) {
@@ -142,6 +143,7 @@ std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) con
 }
 
 void Founder::on_facts(const NodeId& from, const status::Facts& facts) {
+  leftovers_.on_facts(from, facts);
   if (view_.member(from)->shard != uses_.kinship.winner()) return;
   // A shard without a quorum cannot admit this node.
   if (facts.lease_ms == 0 && VSWIM_RULE(takeover_winner_has_quorum)) return;

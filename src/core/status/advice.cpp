@@ -6,6 +6,7 @@
 #include "base/joined.hpp"
 #include "core/status/lost_successor.hpp"
 #include "core/status/places.hpp"
+#include "core/status/refusal_text.hpp"
 #include "core/status/region_advice.hpp"
 #include "core/status/unowned.hpp"
 
@@ -99,8 +100,6 @@ std::string add_replica(const Cluster& cluster, const Shard& shard) {
   return "add a replica: valkey-cli --cluster add-node <host:port of an empty server> " + primary->address +
          " --cluster-replica --cluster-primary-id " + primary->id.hex();
 }
-
-constexpr std::string_view no_room = "MAXCLIENTS";  // for new clients; those that are connected are served
 
 bool has_no_room(const Finding& finding) {
   return finding.cause == Cause::writes_refused &&
@@ -345,20 +344,6 @@ std::string last_resort_when_cut_off(const Cluster& cluster, const Finding& find
 }
 
 }  // namespace
-
-// By the code of the server's own error for writes; none: too few replicas for swim.min-sync-replicas.
-std::string why_refused(const Node& primary) {
-  const auto& code = primary.facts->refusal;
-  if (code == "OOM") return primary.address + " has reached maxmemory and cannot evict any keys (OOM)";
-  if (code == "MISCONF") return primary.address + " could not save its data to its disk (MISCONF)";
-  if (code == "NOSPACE") return primary.address + " has too little room on its disk to save its data";
-  if (code == "BUSY")
-    return primary.address + " has been running one script for longer than busy-reply-threshold (BUSY)";
-  if (code == "NOREPLICAS") return "fewer replicas are in sync than min-replicas-to-write (NOREPLICAS)";
-  if (code == no_room) return primary.address + " has reached maxclients or its limit of file descriptors";
-  return code.empty() ? "fewer replicas than swim.min-sync-replicas are in sync"
-                      : primary.address + " answers " + code;
-}
 
 const Node& contact(const Cluster& cluster) {
   for (const auto& shard : cluster.shards) {

@@ -18,8 +18,6 @@ std::string start_again(const std::string& nodes);  // the advice to restart the
 
 // The valkey-cli command line that runs this command on that server.
 std::string at(const Node& node, const std::string& command);
-// Says why this server refuses writes, or why it would after a promotion.
-std::string why_refused(const Node& primary);
 const Node& contact(const Cluster& cluster);  // any server that tools can be pointed at
 
 }  // namespace vswim::core::status

@@ -4,9 +4,11 @@
 #include <map>
 
 #include "base/joined.hpp"
+#include "base/mutation.hpp"
 #include "core/registers/metadata.hpp"
 #include "core/status/advice.hpp"
 #include "core/status/module_warnings.hpp"
+#include "core/status/refusal_text.hpp"
 #include "core/status/waiting.hpp"
 
 namespace vswim::core::status {
@@ -49,6 +51,12 @@ std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& s
                   "start them with their old folders; only if those are lost for good: " +
                       at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
   if (answers_from(cluster, shard.home)) return std::nullopt;
+  if (const auto sign = sign_of_life(shard); !sign.empty())
+    return Advice{
+        shard_name(cluster, shard) + " is not served here: no server of its home region " + shard.home +
+            " answers on the cluster bus",
+        "do not promote, because the primary " + shard.primary()->address + " seems to be running (" + sign +
+            "); check the link to that region, and that its cluster bus ports are open for TCP and UDP"};
   const Node* stopped = stopped_copy(cluster, shard);
   const std::string preparation =
       stopped == nullptr ? ""
@@ -147,17 +155,6 @@ const Node* best_copy(const Shard& shard, const std::string& region) {
   return newest_copy(shard, [&](const Node& node) { return node.region == region && node.facts->has_copy; });
 }
 
-std::string problem_as_primary(const Node& replica) {
-  if (!replica.facts) return "";
-  if (replica.facts->would_evict)
-    return "would lose keys by eviction, because " + replica.address +
-           " is far over its maxmemory (raise that setting first)";
-  if (replica.facts->refusal == "NOAUTH")
-    return "may lose a replica, because " + replica.address +
-           " has a primaryauth (masterauth) that its own ACL rejects";
-  return replica.facts->refusal.empty() ? "" : "would refuse writes, because " + why_refused(replica);
-}
-
 std::string remark_on_barred_replicas(const Shard& shard, const std::string& region) {
   const auto is_barred = [&](const Node& node) {
     return node.region == region && node.no_failover && node.facts;
@@ -165,6 +162,19 @@ std::string remark_on_barred_replicas(const Shard& shard, const std::string& reg
   return std::ranges::any_of(shard.nodes, is_barred)
              ? " (replicas with replica-priority 0 or cluster-replica-no-failover do not confirm writes)"
              : "";
+}
+
+std::string sign_of_life(const Shard& shard) {
+  constexpr std::uint64_t recently_ms = 1'000;
+  if (!shard.has_primary || shard.primary()->facts || !VSWIM_RULE(region_busy_primary)) return "";
+  for (const auto& node : shard.nodes) {
+    if (!node.facts) continue;
+    if (node.facts->in_sync && node.facts->unchanged_ms < recently_ms)
+      return node.address + " is still replicating from it";
+    if (node.facts->lease_ms > 0 && !shard.primary()->failed())
+      return node.address + " is still in contact with the shard's quorum";
+  }
+  return "";
 }
 
 bool is_serving(const Shard& shard) {

@@ -18,9 +18,10 @@ std::set<std::string> data_regions(const Cluster& cluster);  // those with a ser
 // The server of that region with the most recent usable copy of the shard, or null.
 const Node* best_copy(const Shard& shard, const std::string& region);
 // Returns a remark to append to a text about too few replicas, if a setting keeps some in that region from confirming writes.
-// Completes a sentence about a shard whose primary this replica would be. The text is empty if the replica has no problem.
-std::string problem_as_primary(const Node& replica);
 std::string remark_on_barred_replicas(const Shard& shard, const std::string& region);
+// A primary that has not answered may only be in a slow command, or the cluster bus may not reach it. This says what suggests that it
+// is still running. The text is empty if nothing does.
+std::string sign_of_life(const Shard& shard);
 bool is_serving(const Shard& shard);
 bool votes_at_home(const Cluster& cluster, const Shard& shard);
 

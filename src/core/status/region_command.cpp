@@ -134,7 +134,7 @@ bool is_too_early(const Cluster& cluster, const RegionMove& move) {
   return std::ranges::any_of(cluster.shards, [&](const Shard& shard) {
     if (shard.is_replaced) return false;
     if (shard.home == move.to) return std::ranges::any_of(shard.nodes, takes_over);
-    return move.may_take_over && !move.is_forced && shard.home == move.from && may_have_busy_primary(shard);
+    return move.may_take_over && !move.is_forced && shard.home == move.from && !sign_of_life(shard).empty();
   });
 }
 
@@ -207,6 +207,10 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
       plan.changes.empty() && !move.from.empty() && !regions.contains(move.from))
     return finish(
         Reply::error("ERR there is no region " + move.from + "; the regions are " + joined(regions, ", ")));
+  const bool is_forming = cluster.forms_with > 0 ? cluster.unowned().any() : cluster.unowned().all();
+  if (plan.changes.empty() && !move.may_take_over && is_forming)
+    return finish(
+        Reply::error("TRYAGAIN slots have no shard yet, so it is not known where their homes will be"));
   if (auto batch = endorsed_substitutes(local_, cluster, move); !batch.empty()) {
     operations_.save_gossip(std::move(batch));
     result += "The substitutes in " + move.to + " keep serving when " + move.from +

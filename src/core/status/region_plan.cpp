@@ -11,6 +11,7 @@
 #include "core/status/advice.hpp"
 #include "core/status/lost_successor.hpp"
 #include "core/status/module_warnings.hpp"
+#include "core/status/refusal_text.hpp"
 #include "core/status/region_advice.hpp"
 
 namespace vswim::core::status {
@@ -21,6 +22,11 @@ bool can_be_handed_to(const Node& node, const std::string& region) {
   return node.region == region && node.facts && node.facts->in_sync && node.facts->lease_ms > 0 &&
          node.facts->refusal.empty();
 }
+
+// A primary that is stuck in a script keeps its lease, but it cannot hand over.
+bool is_stuck(const Shard& shard) { return is_serving(shard) && shard.primary()->facts->refusal == "BUSY"; }
+
+bool can_hand_over(const Shard& shard) { return is_serving(shard) && !is_stuck(shard); }
 
 // Only replicas at home confirm writes, but all of them count for min-replicas-to-write.
 bool would_refuse_writes(const Shard& shard, const Node& successor) {
@@ -132,35 +138,42 @@ bool is_much_newer(const Facts& other, const Facts& chosen) {
 }
 
 std::string newer_copy(const Shard& shard, const Node& successor, const RegionMove& move) {
+  std::string doubt;
   for (const auto& node : shard.nodes) {
     // Any lead counts in the region that is said to be lost, because it may consist of confirmed writes.
     const bool is_ahead_at_home = node.facts && node.region == move.from && node.facts->has_copy &&
                                   supersedes(node.facts->version, successor.facts->version);
     if (is_ahead_at_home || (node.facts && is_much_newer(*node.facts, *successor.facts)))
       return "has a newer copy on " + node.address + " in " + node.region;
+    if (!doubt.empty()) continue;
     if (node.facts && node.facts->loading)
-      return "may have a newer copy that " + node.address + " is still loading";
+      doubt = "may have a newer copy that " + node.address + " is still loading";
     if (!node.facts && node.region != move.from && !node.arbiter && VSWIM_RULE(region_silent_copy))
-      return "may have a newer copy on " + node.address + " (it does not answer; start it if you can)";
+      doubt = "may have a newer copy on " + node.address + " (it does not answer; start it if you can)";
   }
-  return "";
+  return doubt;
 }
 
-// Returns what a promotion of `successor` would lose, unless that is only the last moments.
-std::string avoidable_loss(const Shard& shard, const Node& successor, const RegionMove& move) {
-  if (may_have_busy_primary(shard))
-    return "has a primary that does not answer, but has not failed (it may be in a slow command), so a "
-           "promotion may lose writes needlessly";
+// Returns what a promotion of `successor` would lose beyond the last moments. FORCE accepts all of it, so the user must hear all of it.
+std::vector<std::string> avoidable_losses(const Shard& shard, const Node& successor, const RegionMove& move) {
+  std::vector<std::string> losses;
+  if (is_stuck(shard))
+    losses.push_back("loses the writes of a script, because " + why_refused(*shard.primary()));
+  if (const auto sign = sign_of_life(shard); !sign.empty())
+    losses.push_back("has a primary that does not answer, but seems to be running (" + sign +
+                     "), so a promotion may discard its writes");
   if (const auto newer = newer_copy(shard, successor, move); !newer.empty())
-    return newer + ", which a promotion discards";
+    losses.push_back(newer + ", which a promotion discards");
   // Those servers may have returned and served without knowing of the takeover that created this shard.
   if (!shard.replaced_servers.empty() && VSWIM_RULE(region_replaced_writes))
-    return "has replaced the shard of " + some_of(shard.replaced_servers) +
-           ", and a promotion discards any writes that only that shard has (SWIM.STATUS says how to keep "
-           "them)";
+    losses.push_back("has replaced the shard of " + some_of(shard.replaced_servers) +
+                     " in an earlier takeover, and a promotion discards any writes that only that older "
+                     "shard has (SWIM.STATUS says how to keep them)");
   // A replica that restarts loads the file of its last full sync, even if it is set not to save.
-  if (successor.facts->age_ms != 0 || successor.facts->keys > 0 || !VSWIM_RULE(region_empty_copy)) return "";
-  return "has only an empty copy of unknown age in " + successor.region + ", so a promotion loses its keys";
+  if (successor.facts->age_ms == 0 && successor.facts->keys == 0 && VSWIM_RULE(region_empty_copy))
+    losses.push_back("has only an empty copy of unknown age in " + successor.region +
+                     ", so a promotion loses its keys");
+  return losses;
 }
 
 std::string describe_copy(const Facts& facts) {
@@ -176,12 +189,15 @@ bool awaits_silent_successor(const Cluster& cluster, const Shard& shard) {
 }
 
 std::string why_no_move(const Shard& shard, const RegionMove& move) {
+  if (is_stuck(shard) && !move.may_take_over)
+    return "cannot be handed over, because " + why_refused(*shard.primary());
   for (const auto& node : shard.nodes) {
-    if (is_serving(shard) && node.region == move.to && node.facts && node.facts->in_sync &&
+    if (can_hand_over(shard) && node.region == move.to && node.facts && node.facts->in_sync &&
         !node.facts->refusal.empty())
       return problem_as_primary(node);
   }
-  if (is_serving(shard)) return "has no replica in " + move.to + " that is in sync and could accept writes";
+  if (can_hand_over(shard))
+    return "has no replica in " + move.to + " that is in sync and could accept writes";
   if (!move.may_take_over) return "has no primary that answers and serves";
   const auto silent = std::ranges::find_if(
       shard.nodes, [&](const Node& node) { return node.region == move.to && !node.facts; });
@@ -227,12 +243,6 @@ void group_around_lost_successors(Cluster& cluster, const RegionMove& move) {
 
 }  // namespace
 
-bool may_have_busy_primary(const Shard& shard) {
-  const auto has_lease = [](const Node& node) { return node.facts && node.facts->lease_ms > 0; };
-  return shard.has_primary && !shard.primary()->facts && !shard.primary()->failed() &&
-         std::ranges::any_of(shard.nodes, has_lease) && VSWIM_RULE(region_busy_primary);
-}
-
 RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
   if (move.may_take_over) group_around_lost_successors(cluster, move);
   RegionPlan plan;
@@ -242,10 +252,10 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
       plan.obstacles.push_back("the server that was promoted in place of " + shard.nodes.front().address +
                                " does not answer, so try again in 10 s");
     if (!has_slots(shard) || shard.is_replaced || !is_to_move(cluster, shard, move)) continue;
-    const bool takes_over = move.may_take_over && !is_serving(shard);
-    const Node* successor = takes_over          ? best_copy(shard, move.to)
-                            : is_serving(shard) ? planned_successor(shard, move)
-                                                : nullptr;
+    const bool takes_over = move.may_take_over && !can_hand_over(shard);
+    const Node* successor = takes_over             ? best_copy(shard, move.to)
+                            : can_hand_over(shard) ? planned_successor(shard, move)
+                                                   : nullptr;
     const auto name = shard_name(cluster, shard);
     if (successor == nullptr) {
       plan.obstacles.push_back(name + " " + why_no_move(shard, move));
@@ -283,7 +293,7 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
     if (!takes_over) continue;
     if (!evicts && !successor->facts->refusal.empty())
       plan.changes.back().description += ", but " + problem_as_primary(*successor);
-    if (const auto loss = avoidable_loss(shard, *successor, move); !loss.empty())
+    for (const auto& loss : avoidable_losses(shard, *successor, move))
       plan.losses.push_back(joined(std::array{name, loss}, " "));
     copies.emplace_back(&shard, &*successor->facts);
     plan.age_ms = plan.age_ms && age_ms != 0 ? std::optional(std::max(*plan.age_ms, age_ms)) : std::nullopt;

@@ -30,8 +30,6 @@ struct RegionPlan {
   SlotSet moving_slots;                     // Their keys may be missing, whatever their age.
 };
 
-// The primary has not answered, but it has not failed either, and the shard still has a quorum. So it may be in a slow command.
-bool may_have_busy_primary(const Shard& shard);
 RegionPlan plan_move(Cluster cluster, const RegionMove& move);
 
 }  // namespace vswim::core::status

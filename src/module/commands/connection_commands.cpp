@@ -190,10 +190,6 @@ bool before_psync(Filter& filter, const Call& call) {
 }
 
 // No failover loses what its number counts. The server answers where it would not wait, and where it refuses.
-bool waits_for_replicas(const Arguments& words) {
-  return words.count == 3 && positive(words[1]).value_or(0) > 0 && positive(words[2]).has_value();
-}
-
 bool before_wait(Filter& filter, const Call& call) {
   const Arguments& words = call.arguments;
   if (filter.situation.native_replica || words.count != 3) return false;

@@ -23,7 +23,6 @@ bool before_replconf(Filter& filter, const Call& call);
 bool before_psync(Filter& filter, const Call& call);
 bool before_acl(Filter& filter, const Call& call);
 bool before_function(Filter& filter, const Call& call);
-bool waits_for_replicas(const Arguments& words);  // This WAIT is well-formed, and asks for at least one.
 bool before_wait(Filter& filter, const Call& call);
 bool before_waitaof(Filter& filter, const Call& call);
 void answer_wait(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool asking);

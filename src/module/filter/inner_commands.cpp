@@ -1,8 +1,9 @@
 #include "module/filter/inner_commands.hpp"
 
+#include <limits>
 #include <string>
 
-#include "module/commands/connection_commands.hpp"
+#include "base/text.hpp"
 #include "module/filter/cluster_forms.hpp"
 #include "runtime/node.hpp"
 
@@ -14,6 +15,12 @@ namespace {
 constexpr int looks_for_keys_first = 0x00090100;  // 9.1, whose words are shorter, too
 constexpr const char* foreign_key = "ERR Attempted to access a non local key in a cluster node";
 }  // namespace
+
+bool waits_for_replicas(const Arguments& words) {
+  constexpr std::uint64_t largest = std::numeric_limits<std::int32_t>::max();
+  return words.count == 3 && parse_number(words[1], largest).value_or(0) > 0 &&
+         parse_number(words[2], largest).has_value();
+}
 
 void InnerCommands::script_begins(const Command& command, const Arguments& arguments, std::int32_t slot) {
   transaction_begins(slot, router_.traits_of(command, arguments).several_slots);

@@ -90,4 +90,7 @@ class InnerCommands {
   std::vector<String*> words_;  // reused
 };
 
+// The arguments of this WAIT are well-formed, and ask for at least one replica.
+bool waits_for_replicas(const Arguments& words);
+
 }  // namespace vswim::module
