@@ -2,11 +2,14 @@
 from __future__ import annotations
 
 import collections
+import contextlib
 import datetime
 import itertools
 import pathlib
 import re
+import signal
 import time
+from typing import Iterator
 
 from ..directory import Directory, primaries_with_slots
 from ..errors import ErrorReply, Failure
@@ -19,6 +22,21 @@ from .stream import Stream
 RETRY_S = 0.2
 TRANSFERS_PER_SERVER = 3  # Each one makes a primary fork, so they are not repeated without end.
 LASTING_ERROR = re.compile(r"NOAUTH|WRONGPASS|NOPERM|ERR unknown")
+
+
+@contextlib.contextmanager
+def uninterrupted() -> Iterator[None]:
+    """Delays interrupts, so that none comes between creating a file and noting that it has to be removed."""
+    caught: list[int] = []
+    handlers = {number: signal.signal(number, lambda received, _: caught.append(received))
+                for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+        for received in caught:
+            signal.raise_signal(received)
 
 
 class Backup:
@@ -38,18 +56,21 @@ class Backup:
 
     def make(self) -> tuple[Manifest, int]:
         """Also returns for how many milliseconds writes were paused. If it fails, it removes what it has written."""
-        (self._folder / MANIFEST).touch(exist_ok=False)  # A second backup into this folder fails from now on.
-        try:
+        with contextlib.ExitStack() as on_failure:
+            with uninterrupted():
+                (self._folder / MANIFEST).touch(exist_ok=False)  # A second backup into this folder fails from now on.
+                on_failure.callback(self._remove_files)
             cut, moment = self._cut_with_retries()
             manifest = Manifest(moment, [self._finish(self._streams[address], cut) for address in cut.positions])
             seal(self._folder, manifest, self._progress)
-            return manifest, cut.pause_ms
-        except BaseException:
-            for name in CHECKSUMS, f"{CHECKSUMS}.new", MANIFEST:
-                (self._folder / name).unlink(missing_ok=True)
-            for stream in self._streams.values():
-                stream.discard()
-            raise
+            on_failure.pop_all()
+        return manifest, cut.pause_ms
+
+    def _remove_files(self) -> None:
+        for name in CHECKSUMS, f"{CHECKSUMS}.new", MANIFEST:
+            (self._folder / name).unlink(missing_ok=True)
+        for stream in self._streams.values():
+            stream.discard()
 
     def _cut_with_retries(self) -> tuple[Cut, str]:
         while True:
@@ -86,7 +107,10 @@ class Backup:
                 self._streams.pop(address).discard()
                 self._lost_transfers[address] += bool(stream.history)  # Without one, the server has refused and has not forked.
         for address in sorted(wanted - self._streams.keys()):
-            self._streams[address] = Stream(address, self._directory.access, self._folder / f"shard-{next(self._numbers)}")
+            stream = Stream(address, self._directory.access, self._folder / f"shard-{next(self._numbers)}")
+            with uninterrupted():
+                stream.start()
+                self._streams[address] = stream
 
     def _wait_for_dumps(self) -> None:
         streams = self._streams.values()

@@ -40,7 +40,6 @@ class Stream(threading.Thread):
             on_failure.pop_all()
         self._socket = self._connection.raw_socket()
         self._socket.settimeout(POLL_S)
-        self.start()
 
     def has_reached(self, offset: int) -> bool:
         return self.has_dump and self._offset >= offset
