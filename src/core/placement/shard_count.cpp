@@ -131,6 +131,15 @@ std::map<NodeId, ShardId> places_of_free_servers(const LocalNode& local) {
     picture.shards.push_back(std::move(shard));
   }
   auto plan = plan_replicas(picture, static_cast<std::size_t>(local.settings.replicas), 1);
+  // If the cluster can grow, a spare may be the first server of a new shard. So it only replaces a replica that is leaving.
+  const auto is_leaving_home = [&](const NodeId& node, const PlacedShard& shard) {
+    return local.region_of(node) == shard.home && (local.is_draining(node) || !local.view.is_alive(node));
+  };
+  std::erase_if(picture.shards, [&](const PlacedShard& shard) {
+    return local.settings.rebalance &&
+           std::ranges::none_of(local.view.members_of(shard.shard),
+                                [&](const NodeId& node) { return is_leaving_home(node, shard); });
+  });
   if (local.settings.replicas > 0 && VSWIM_RULE(region_home_replica)) add_home_replicas(picture, plan);
   return plan;
 }
