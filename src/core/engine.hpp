@@ -129,8 +129,8 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   // The code of the error that clients get for writes ("OOM"), or for new connections. A replica tells what they would get after its promotion,
   // or NOSPACE if its next save would fail, or NOAUTH if its next login at a primary would.
   std::string refusal;
-  bool would_evict =
-      false;  // It is a replica that is so far over its maxmemory that a promotion would cost it keys.
+  // It is a replica that is so far over its maxmemory that a promotion would cost it keys.
+  bool would_evict = false;
   // Writes are held, and some client still waits for the confirmation of an earlier one. After a handover it would learn nothing.
   bool awaits_confirmation = false;
   static constexpr Duration confirmation_grace = milliseconds(200);  // A handover waits this long for that.

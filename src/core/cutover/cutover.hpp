@@ -4,7 +4,7 @@
 // source primary instead, and feeds the replicas of its own shard. The decisions are made by machines that know nothing of Core:
 //
 //   source/monitor.hpp   reads the source's topology      shard_cutover.hpp  moves one shard's slots
-//   node/lag_meter.hpp measures   the lag                 coordinator.hpp    keeps the shards in step
+//   node/lag_meter.hpp   measures the lag                 coordinator.hpp    keeps the shards in step
 //   placement.hpp        says who follows which shard     successors.hpp     chooses among copies
 //   fence.hpp            keeps the source from serving    reservation.hpp    keeps other standbys out
 //

@@ -11,8 +11,7 @@ class LeftoverKeys : Component {
  public:
   LeftoverKeys(Services& services, DiscardedWrites& discarded) : Component(services), discarded_(discarded) {}
 
-  void on_founding(
-      const Founding& founding);  // This node is about to become the first primary of that shard.
+  void on_founding(const Founding& founding);  // This node is about to leave its shard and create that one.
   void on_facts(const NodeId& from, const status::Facts& facts);
   void tick();
 
@@ -20,7 +19,7 @@ class LeftoverKeys : Component {
   void forget_settled_slots();
 
   DiscardedWrites& discarded_;
-  ShardId shard_;
+  ShardId shard_;  // that has been replaced
   SlotSet slots_;
   Ticket write_;
 };

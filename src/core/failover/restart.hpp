@@ -62,8 +62,8 @@ class Restart : Component {
     std::variant<Waiting, Asking, Serving> phase;
     bool was_elected = false, saw_other_primary = false, stays_down = false;
     std::map<NodeId, RestartAnswer> responses;
-    std::set<NodeId>
-        members_seen;  // They have belonged to this shard at some time since this server started.
+    // These have belonged to this shard at some time since this server started.
+    std::set<NodeId> members_seen;
     Instant next_request{};
   } s_;
 };

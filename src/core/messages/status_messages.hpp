@@ -80,8 +80,8 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   SlotSet complete_slots{}, leaving_slots{}, arriving_slots{};
   SlotSet occupied_slots{};        // These have keys here, and are not among the complete slots.
   std::uint64_t unchanged_ms = 0;  // Its offset last changed this long ago.
-  SlotSet
-      orphaned_imports{};  // It is importing these key by key, from a shard that has been replaced or forgotten.
+  // It is importing these key by key, from a shard that has been replaced or forgotten.
+  SlotSet orphaned_imports{};
   bool may_be_primary = false;  // Its log names it as the primary, or a manual failover to it is under way.
   std::string home{};
   bool has_copy = false;     // A takeover could use it.
