@@ -25,6 +25,15 @@ BOUNDED = {"swim.replica-max-age-ms": BOUND_MS}
 SLOW_MOVES = {"swim.migration-bytes-per-second": 1000}
 
 
+@pytest.fixture(params=["cluster", "set"])
+def cluster_or_set(request):
+    """It has one shard, with a primary and a replica in east, and a remote replica in west."""
+    with TwoRegions(2, 1) as cluster:
+        cluster.form_set() if request.param == "set" else cluster.assemble()
+        cluster.wait_homes(cluster.east)
+        yield cluster
+
+
 def test_a_cluster_forms_across_regions_and_both_write_through_a_partition():
     with TwoRegions(4, 4, CONFIRMED | BOUNDED).form(shards=2) as cluster:
         east, west = cluster.east, cluster.west
@@ -462,15 +471,11 @@ def test_the_status_in_a_transaction_names_the_missing_replica_at_home():
 
 
 @pytest.mark.also_on("8.0")
-@pytest.mark.parametrize("is_set", [False, True], ids=["cluster", "set"])
-def test_a_script_gets_the_status_and_learns_why_it_cannot_ask_for_regions(is_set):
-    with TwoRegions(2, 1) as cluster:
-        cluster.form_set() if is_set else cluster.assemble()
-        cluster.wait_homes(cluster.east)
-        primary, script = cluster.east.primary(), "return redis.call('CLUSTER', ARGV[1])"
-        check("(region west)" in str(primary.call("EVAL", script, 0, "STATUS")), "the status lacks the remote replica")
-        reply = primary.ask("EVAL", script, 0, "REGION")
-        check("which a script cannot" in str(reply), reply)
+def test_a_script_gets_the_status_and_learns_why_it_cannot_ask_for_regions(cluster_or_set):
+    primary, script = cluster_or_set.east.primary(), "return redis.call('CLUSTER', ARGV[1])"
+    check("(region west)" in str(primary.call("EVAL", script, 0, "STATUS")), "the status lacks the remote replica")
+    reply = primary.ask("EVAL", script, 0, "REGION")
+    check("which a script cannot" in str(reply), reply)
 
 
 def test_a_server_of_another_shard_knows_the_remedy_after_a_switchover_and_a_power_loss():
@@ -585,19 +590,15 @@ def test_a_free_server_replaces_the_replica_at_home_although_a_remote_one_counts
 
 
 @pytest.mark.also_on("8.0")
-@pytest.mark.parametrize("is_set", [False, True], ids=["cluster", "set"])
-def test_wait_in_a_transaction_or_script_does_not_count_a_remote_replica(is_set):
-    with TwoRegions(2, 1) as cluster:
-        cluster.form_set() if is_set else cluster.assemble()
-        cluster.wait_homes(cluster.east)
-        primary = cluster.east.primary()
-        cluster.east.replica().lose()
-        wait_until(lambda: primary.replication()["connected_slaves"] == "1", "only the remote replica is left")
-        with contextlib.closing(primary.connect(LIMIT_S)) as client:
-            equal(client.call("EVAL", "return redis.call('WAIT', 1, 0)", 0), 0, "WAIT in a script")
-            client.call("MULTI")
-            client.call("WAIT", 1, 0)
-            equal(client.call("EXEC"), [0], "WAIT in a transaction")
+def test_wait_in_a_transaction_or_script_does_not_count_a_remote_replica(cluster_or_set):
+    primary = cluster_or_set.east.primary()
+    cluster_or_set.east.replica().lose()
+    wait_until(lambda: primary.replication()["connected_slaves"] == "1", "only the remote replica is left")
+    with contextlib.closing(primary.connect(LIMIT_S)) as client:
+        equal(client.call("EVAL", "return redis.call('WAIT', 1, 0)", 0), 0, "WAIT in a script")
+        client.call("MULTI")
+        client.call("WAIT", 1, 0)
+        equal(client.call("EXEC"), [0], "WAIT in a transaction")
 
 
 if __name__ == "__main__":
