@@ -72,8 +72,9 @@ def test_votes_confirmations_and_failovers_stay_at_home():
         cluster.wait_homes(east)
         wait_until(lambda: info(east.primary())["swim_in_sync_replicas"] == "2", "only the replicas at home confirm")
         equal([info(west[0])[name] for name in ("swim_region", "swim_home_region")], ["west", "east"], "CLUSTER INFO")
-        counted = east.primary().connect(LIMIT_S).pipeline([("SET", "other", 1), ("WAIT", 3, 300)])[-1]
-        check(counted <= 2, f"WAIT counts {counted} replicas, but only two are at home")
+        for wanted in 3, 2 ** 40:
+            counted = east.primary().connect(LIMIT_S).pipeline([("SET", "other", 1), ("WAIT", wanted, 300)])[-1]
+            check(counted <= 2, f"WAIT {wanted} counts {counted} replicas, but only two are at home")
         with NumberedWriter(east, "key", east) as writer, AgeReader(west[0], writer, west) as reader:
             writer.wait_for_writes()
             (victim := east.primary()).kill()
@@ -596,6 +597,7 @@ def test_wait_in_a_transaction_or_script_does_not_count_a_remote_replica(cluster
     wait_until(lambda: primary.replication()["connected_slaves"] == "1", "only the remote replica is left")
     with contextlib.closing(primary.connect(LIMIT_S)) as client:
         equal(client.call("EVAL", "return redis.call('WAIT', 1, 0)", 0), 0, "WAIT in a script")
+        equal(client.call("EVAL", "return redis.call('WAIT', 1, '9999999999')", 0), 0, "WAIT with a huge timeout")
         client.call("MULTI")
         client.call("WAIT", 1, 0)
         equal(client.call("EXEC"), [0], "WAIT in a transaction")

@@ -1,8 +1,6 @@
 #include "module/commands/connection_commands.hpp"
 
-#include <charconv>
 #include <cstdint>
-#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -13,17 +11,6 @@
 #include "module/server_api/numbers.hpp"
 
 namespace vswim::module {
-namespace {
-
-std::optional<std::int64_t> positive(std::string_view text) {
-  std::int64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  const bool whole = error == std::errc{} && end == text.data() + text.size() && !text.empty();
-  return whole && value >= 0 && value <= std::numeric_limits<std::int32_t>::max() ? std::optional(value)
-                                                                                  : std::nullopt;
-}
-
-}  // namespace
 
 void answer_asking(const CommandContext& context, Ctx* ctx, const std::vector<String*>&, bool) {
   const Api& api = context.api;
@@ -203,7 +190,7 @@ bool before_wait(Filter& filter, const Call& call) {
 }
 
 void answer_wait(const CommandContext& context, Ctx* ctx, const std::vector<String*>& words, bool) {
-  const auto number = [&](std::size_t i) { return positive(context.api.text(words[i])).value_or(0); };
+  const auto number = [&](std::size_t i) { return wait_argument(context.api.text(words[i])).value_or(0); };
   context.confirmations.wait(ctx, number(1), milliseconds(number(2)));
 }
 
@@ -217,7 +204,7 @@ bool before_acl(Filter& filter, const Call& call) {
 }
 
 bool before_waitaof(Filter& filter, const Call& call) {
-  return call.arguments.count == 4 && positive(call.arguments[2]).value_or(0) > 0 &&
+  return call.arguments.count == 4 && wait_argument(call.arguments[2]).value_or(0) > 0 &&
          filter.refuses_to_count_replicas(call);
 }
 

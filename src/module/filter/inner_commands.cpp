@@ -1,5 +1,6 @@
 #include "module/filter/inner_commands.hpp"
 
+#include <algorithm>
 #include <limits>
 #include <string>
 
@@ -16,10 +17,16 @@ constexpr int looks_for_keys_first = 0x00090100;  // 9.1, whose words are shorte
 constexpr const char* foreign_key = "ERR Attempted to access a non local key in a cluster node";
 }  // namespace
 
+std::optional<std::int64_t> wait_argument(std::string_view text) {
+  // The server refuses a timeout that overflows when it is added to the Unix time in milliseconds.
+  constexpr std::uint64_t largest = std::numeric_limits<std::int64_t>::max() - (1LL << 42);
+  constexpr std::uint64_t ten_years_ms = 10ULL * 365 * 86'400'000;
+  const auto number = parse_number(text, largest);
+  return number ? std::optional(static_cast<std::int64_t>(std::min(*number, ten_years_ms))) : std::nullopt;
+}
+
 bool waits_for_replicas(const Arguments& words) {
-  constexpr std::uint64_t largest = std::numeric_limits<std::int32_t>::max();
-  return words.count == 3 && parse_number(words[1], largest).value_or(0) > 0 &&
-         parse_number(words[2], largest).has_value();
+  return words.count == 3 && wait_argument(words[1]).value_or(0) > 0 && wait_argument(words[2]);
 }
 
 void InnerCommands::script_begins(const Command& command, const Arguments& arguments, std::int32_t slot) {

@@ -90,6 +90,8 @@ class InnerCommands {
   std::vector<String*> words_;  // reused
 };
 
+// Reads the number of replicas or the timeout of a WAIT. A huge value is reduced to one that nobody can tell apart from it.
+std::optional<std::int64_t> wait_argument(std::string_view text);
 // The arguments of this WAIT are well-formed, and ask for at least one replica.
 bool waits_for_replicas(const Arguments& words);
 
