@@ -133,7 +133,7 @@ void Turns::on(const contract::Reset& reset) {
   node.lineage = {};
   parts.gossip.reset();
   parts.policy.keep_enabled(false);
-  if (barred.any()) parts.changes.forgotten.on_forgotten(barred);
+  if (reset.is_forgotten) parts.changes.forgotten.on_forgotten(barred);
   parts.changes.substitution.on_new_cluster();
   parts.disputes.on_joined();
   parts.shared.reconciler.catch_up();

@@ -216,10 +216,10 @@ void Provider::State::become_alone(Instant now) {
   if (reset) return;
   note(NoteLevel::warning,
        "the cluster has forgotten this node: it is alone now and keeps its keys until CLUSTER RESET");
-  forgotten_by = {record.cluster, now};
+  forgotten_by = {record.cluster, now, true};
   record.cluster = rng.id<ClusterId>();
   record.join = record.join.next();
-  save_node_record();
+  if (!VSWIM_RULE(forgotten_in_one_write)) save_node_record();
   if (join) end_join(false, "the cluster forgot this node");
   settings.seeds.clear();
   replace_cluster(now, {}, {}, Departure::forgotten);

@@ -225,6 +225,7 @@ struct Provider::State {
   struct {
     ClusterId cluster;
     Instant at = Instant::long_ago();
+    bool is_still_in_file = false;  // The file shows this node as a member of that cluster.
   } forgotten_by;
   std::map<std::pair<NodeId, JoinNumber>, Stranger> unknown_senders;
 
@@ -277,7 +278,7 @@ struct Provider::State {
   // ---- state_file.cpp
   std::uint64_t append(const wire::FileRecord& file_record);
   std::uint64_t append_bytes(std::string bytes);
-  std::uint64_t save_node_record() { return append(record); }
+  std::uint64_t save_node_record();
   void append_seat_output(const ShardId& shard, const shard_log::Output& output);
   void rewrite_file();
   void compact_if_large();

@@ -10,6 +10,7 @@ constexpr std::size_t file_slack_bytes = 1024 * 1024;  // below this a compactio
 // Hints need not be fresher than this, nor be written more often than so much for each member or register.
 constexpr Duration members_interval = seconds(1), gossip_interval = seconds(5);
 constexpr Duration interval_each = milliseconds(30);
+constexpr Duration wait_for_barred_slots = seconds(30);  // An arbiter has no Core that would save them.
 
 Duration hint_rest(Duration least, std::size_t entries) {
   return std::max(least, interval_each * static_cast<std::int64_t>(entries));
@@ -33,6 +34,11 @@ std::uint64_t Provider::State::append_bytes(std::string bytes) {
 
 std::uint64_t Provider::State::append(const wire::FileRecord& file_record) {
   return append_bytes(wire::encode_record(file_record));
+}
+
+std::uint64_t Provider::State::save_node_record() {
+  forgotten_by.is_still_in_file = false;
+  return append(record);
 }
 
 void Provider::State::append_seat_output(const ShardId& shard, const shard_log::Output& output) {
@@ -62,6 +68,7 @@ void Provider::State::rewrite_file() {
   if (global) bytes += wire::encode_record(wire::GossipHintRecord{global->snapshot()});
   for (const auto& [shard, seat] : seats) bytes += seat_bytes(shard, seat.seat().uuid, seat.whole_state());
   file_bytes = file_base_bytes = bytes.size();
+  forgotten_by.is_still_in_file = false;
   out.writes.push_back({++last_write, true, std::move(bytes)});
 }
 
@@ -80,7 +87,7 @@ std::map<NodeId, Address> Provider::State::addresses_in_own_shard() const {
 
 // A member of the own shard is on the disk before any entry that Core writes about it, and so is somebody to ask at the next start.
 void Provider::State::save_members(Instant now, bool at_once) {
-  if (!members_dirty) return;
+  if (!members_dirty || forgotten_by.is_still_in_file) return;
   auto own_shard = addresses_in_own_shard();
   const bool urgent = own_shard != own_shard_saved || (swim->size() > 1 && !file_names_others);
   if (!at_once && !urgent && now < members_saved + hint_rest(members_interval, swim->size())) return;
@@ -92,6 +99,12 @@ void Provider::State::save_members(Instant now, bool at_once) {
 }
 
 void Provider::State::save_hints(Instant now, bool at_once) {
+  // A forgotten node that restarted alone, but without the gossip in which Core bars its slots, would serve them again. So both are
+  // saved in one write. After a crash before that write, the node contacts its old cluster and is told again.
+  if (forgotten_by.is_still_in_file) {
+    if (at_once || now >= forgotten_by.at + wait_for_barred_slots) rewrite_file();
+    return;
+  }
   save_members(now, at_once);
   // Gossip says how the shard that this node has moved to is related to the one that its files are from.
   const bool has_moved = gossip_saved_in != record.membership.shard;

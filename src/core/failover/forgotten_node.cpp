@@ -18,9 +18,10 @@ SlotSet ForgottenNode::slots_of_shard() const {
   return slots.none() && !log_.primaryship() && founding != nullptr ? founding->slots : slots;
 }
 
+// The provider waits for this write before it saves the node's departure, so it is made even if there are no slots.
 void ForgottenNode::on_forgotten(const SlotSet& slots) {
-  operations_.save_gossip(
-      {local_.gossip_write(forgotten_key(local_.shard()), slots_text(slots, slot_count))});
+  const auto text = slots.any() ? std::optional(slots_text(slots, slot_count)) : std::nullopt;
+  operations_.save_gossip({local_.gossip_write(forgotten_key(local_.shard()), text)});
 }
 
 const std::string* ForgottenNode::barred_slots() const {
