@@ -31,13 +31,20 @@ void Ledger::write(UsedSlot& slot) {
   });
 }
 
+// A failover may lose writes, but a migration must not. After a migration, the previous server keeps serving other slots.
+void Ledger::note_new_server(UsedSlot& slot, NodeIndex server) {
+  const auto previous = std::exchange(slot.server, server);
+  if (previous && cluster_.serves(*previous) &&
+      !cluster_.node(*previous).core().routing().served[slot.number])
+    return;
+  for (auto& one : slot.writes) one.was_lost |= !cluster_.node(server).engine().data().contains(one.key);
+}
+
 // It reads the routing table from outside, as a command does that comes first after a freeze. A write that a failover has lost is
 // not expected anywhere.
 void Ledger::read(UsedSlot& slot) {
   const auto server = server_of(slot.number);
-  if (server && std::exchange(slot.server, server) != server) {
-    for (auto& one : slot.writes) one.was_lost |= !cluster_.node(*server).engine().data().contains(one.key);
-  }
+  if (server && server != slot.server) note_new_server(slot, *server);
   for (NodeIndex index = 0; checks_reads && server && index < cluster_.size(); ++index) {
     auto& node = cluster_.node(index);
     if (!node.alive() || !node.core().routing().read_bound.is_set || !node.core().routing().replica_here)

@@ -23,8 +23,8 @@ class Ledger {
   struct Write {
     std::string key;
     WorldTime acknowledged;
-    bool was_lost =
-        false;  // A later primary has served without it. A forced failover may still bring it back.
+    // A later primary has served without it. A forced failover may still bring it back.
+    bool was_lost = false;
   };
   struct UsedSlot {
     core::Slot number = 0;
@@ -32,6 +32,7 @@ class Ledger {
     std::optional<NodeIndex> server{};
   };
   void write(UsedSlot& slot);
+  void note_new_server(UsedSlot& slot, NodeIndex server);
   void read(UsedSlot& slot);
 
   Cluster& cluster_;
