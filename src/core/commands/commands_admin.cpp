@@ -136,7 +136,7 @@ Reply failover(Components& c, const Arguments& a) {
     return Reply::error(server_at_least(c.local, 9, 0) ? "ERR syntax error" : subcommand_syntax_error(a[0]));
   if (a.size() == 2 && !equal_ignoring_case(a[1], "force") && !equal_ignoring_case(a[1], "takeover"))
     return Reply::error("ERR syntax error");
-  if (const auto obstacle = why_not_move_home(c.local); a.size() < 2 && !obstacle.empty())
+  if (const auto obstacle = a.size() < 2 ? why_not_move_home(c.local) : ""; !obstacle.empty())
     return Reply::error("ERR " + obstacle);
   using Mode = ManualFailover::Mode;
   return c.changes.manual.start(a.size() < 2                         ? Mode::planned

@@ -39,7 +39,7 @@ std::string_view error_of_pause(const std::vector<Reply>& replies) {
 
 bool copy_has(DataVersion copy, const DataVersion& last_write) {
   if (!VSWIM_UNIT_RULE(cutover_history)) copy.history = last_write.history;
-  return source::has_reached(copy, last_write);
+  return has_reached(copy, last_write);
 }
 
 std::nullopt_t wait_until(Instant deadline, ShardCutover::Output& out) {

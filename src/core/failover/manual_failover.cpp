@@ -20,8 +20,7 @@ bool is_ahead(const LocalNode& local, const NodeId& replica, const NodeId& prima
 
 bool has_chosen_copy(const LocalNode& local, const PromotionRequest& request) {
   if (!request.version.known()) return !request.has_keys || local.engine.report.keys > 0;
-  const Age age = compare(version_for_takeover(local), request.version);
-  return age == Age::equal || age == Age::newer;
+  return has_reached(version_for_takeover(local), request.version);
 }
 
 }  // namespace
@@ -30,7 +29,7 @@ std::string why_not_move_home(const LocalNode& local) {
   if (!local.is_replica_role() || !local.is_remote(local.self()) ||
       local.is_gone(local.log.primaryship()->node))
     return "";
-  if (local.engine.report.would_evict)
+  if (local.engine.report.would_evict && VSWIM_RULE(region_memory_of_failover))
     return "the shard would lose keys by eviction, because this replica is far over its maxmemory; raise "
            "that setting first";
   if (local.lacks_room())

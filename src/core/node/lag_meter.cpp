@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "core/source/server_state.hpp"
-
 namespace vswim::core {
 
 void LagMeter::on_sample(Instant asked_at, const DataVersion& position_of_primary) {
@@ -15,9 +13,8 @@ void LagMeter::on_sample(Instant asked_at, const DataVersion& position_of_primar
 }
 
 void LagMeter::on_progress(const DataVersion& copy) {
-  const auto newest = std::find_if(ahead_.rbegin(), ahead_.rend(), [&](const Sample& one) {
-    return source::has_reached(copy, one.position);
-  });
+  const auto newest = std::find_if(ahead_.rbegin(), ahead_.rend(),
+                                   [&](const Sample& one) { return has_reached(copy, one.position); });
   if (newest == ahead_.rend()) return;
   complete_at_ = newest->asked_at;
   ahead_.erase(ahead_.begin(), newest.base());

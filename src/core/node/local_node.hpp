@@ -17,9 +17,9 @@ struct EngineState {
   std::uint64_t reports = 0;  // how many have arrived
   Instant reported_at{}, offset_changed_at{};
   std::optional<Instant> link_lost_at;  // of a replica, to its primary
-  Instant stuck_since =
-      Instant::never();  // of a replica that receives nothing, although its primary has more
-  LagMeter lag;          // Its samples are the offsets that the primary has gossiped.
+  // Since this time, a replica has received nothing, although its primary has more.
+  Instant stuck_since = Instant::never();
+  LagMeter lag;  // Its samples are the offsets that the primary has gossiped.
   std::optional<KnowHistory> told;
   using Role = std::variant<std::monostate, Follow, Promote, Detach>;
   Role last_role;  // that the engine was given

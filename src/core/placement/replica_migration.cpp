@@ -129,7 +129,8 @@ bool ReplicaMigration::binds(const Consent& consent, const NodeId& requester) co
 bool ReplicaMigration::may_leave(const NodeId& node) const {
   // A replica that never takes over is a copy, but it confirms no writes.
   const bool any_copy_counts = settings_.shards != 0 && settings_.confirming_replicas == 0;
-  const bool is_needed_elsewhere = remote_place_of(local_, picture_of(local_), node).has_value();
+  const bool is_needed_elsewhere =
+      local_.is_remote(node) && remote_place_of(local_, picture_of(local_), node);
   const auto peers = steady_peers(local_);
   const auto is_current_neighbor = [&](const NodeId& peer) {
     return peer != node && local_.region_of(peer) == local_.region_of(node) &&

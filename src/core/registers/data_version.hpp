@@ -33,6 +33,11 @@ inline bool supersedes(const DataVersion& copy, const DataVersion& other) {
   return compare(copy, other) == Age::newer;
 }
 
+inline bool has_reached(const DataVersion& copy, const DataVersion& position) {
+  const Age age = compare(copy, position);
+  return age == Age::equal || age == Age::newer;
+}
+
 // A known version as one word, for messages, gossip and files: "history:term:offset", followed by ":final" if it is.
 std::string version_text(const DataVersion& version);
 std::optional<DataVersion> parse_version(std::string_view text);

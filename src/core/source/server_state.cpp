@@ -76,11 +76,6 @@ DataVersion stream_position(std::string_view history, std::uint64_t offset) {
   return {std::string(history), 0, std::max<std::uint64_t>(offset, 1)};
 }
 
-bool has_reached(const DataVersion& copy, const DataVersion& position) {
-  const Age age = compare(copy, position);
-  return age == Age::equal || age == Age::newer;
-}
-
 std::optional<DataVersion> primary_position(std::string_view info) {
   const auto offset = parse_number(info_value(info, "master_repl_offset"), largest_number);
   if (info_value(info, "role") != "master" || !offset) return std::nullopt;

@@ -22,7 +22,6 @@ std::optional<NodeId> module_node_id(std::string_view info);
 
 // A place in a replication stream. It has no term, because the terms of two clusters cannot be compared.
 DataVersion stream_position(std::string_view history, std::uint64_t offset);
-bool has_reached(const DataVersion& copy, const DataVersion& position);
 std::optional<DataVersion> primary_position(
     std::string_view info);  // There is none unless the server is a primary.
 

@@ -453,8 +453,7 @@ std::string what(const Cluster& cluster, const Finding& finding) {
     return list(finding.nodes) + " did not answer, so it is unknown whether " + shard_name(cluster, shard) +
            " would survive a failure";
   if (finding.cause == Cause::replica_refuses && finding.nodes.front()->facts->refusal == "NOAUTH")
-    return shard_name(cluster, shard) + " may lose a replica at the next failover: " + list(finding.nodes) +
-           " has a primaryauth (masterauth) that its own ACL rejects";
+    return shard_name(cluster, shard) + " " + problem_as_primary(*finding.nodes.front());
   if (finding.cause == Cause::replica_refuses)
     return shard_name(cluster, shard) + " may refuse writes after a failover: its replica " +
            why_refused(*finding.nodes.front());

@@ -1,5 +1,6 @@
 #include "core/status/gather.hpp"
 
+#include "base/mutation.hpp"
 #include "base/text.hpp"
 #include "core/failover/rival_takeovers.hpp"
 #include "core/formation/places.hpp"
@@ -143,11 +144,11 @@ void add_region_facts(const Components& c, Facts& facts) {
   if (!c.local.primary_here) facts.occupied_slots = with_keys(c.local, ~facts.complete_slots);
   facts.unchanged_ms =
       static_cast<std::uint64_t>((c.local.clock.now - c.local.engine.offset_changed_at).ms());
-  facts.would_evict = c.local.engine.report.would_evict;
+  facts.would_evict = c.local.engine.report.would_evict && VSWIM_RULE(region_memory_of_plan);
   for (const Slot slot : slot_list(facts.arriving_slots)) {
     const auto& entry = slots.at(slot);
     facts.orphaned_imports[slot] =
-        entry.state == SlotState::importing &&
+        entry.state == SlotState::importing && VSWIM_RULE(region_open_import) &&
         (c.local.view.members_of(entry.peer).empty() || successor_of(c.local, entry.peer));
   }
   facts.may_be_primary = c.local.is_named() || c.changes.manual.mode();

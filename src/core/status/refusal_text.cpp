@@ -21,7 +21,7 @@ std::string problem_as_primary(const Node& replica) {
     return "would lose keys by eviction, because " + replica.address +
            " is far over its maxmemory (raise that setting first)";
   if (replica.facts->refusal == "NOAUTH")
-    return "may lose a replica, because " + replica.address +
+    return "may lose a replica at the next failover, because " + replica.address +
            " has a primaryauth (masterauth) that its own ACL rejects";
   return replica.facts->refusal.empty() ? "" : "would refuse writes, because " + why_refused(replica);
 }

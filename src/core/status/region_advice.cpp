@@ -169,7 +169,7 @@ std::string sign_of_life(const Shard& shard) {
   if (!shard.has_primary || shard.primary()->facts || !VSWIM_RULE(region_busy_primary)) return "";
   for (const auto& node : shard.nodes) {
     if (!node.facts) continue;
-    if (node.facts->in_sync && node.facts->unchanged_ms < recently_ms)
+    if (node.facts->in_sync && node.facts->unchanged_ms < recently_ms && VSWIM_RULE(region_blocked_bus))
       return node.address + " is still replicating from it";
     if (node.facts->lease_ms > 0 && !shard.primary()->failed())
       return node.address + " is still in contact with the shard's quorum";

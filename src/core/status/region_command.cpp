@@ -1,6 +1,7 @@
 #include "core/status/region_command.hpp"
 
 #include "base/joined.hpp"
+#include "base/mutation.hpp"
 #include "base/text.hpp"
 #include "core/failover/kinship.hpp"
 #include "core/status/region_advice.hpp"
@@ -133,7 +134,8 @@ bool is_too_early(const Cluster& cluster, const RegionMove& move) {
   };
   return std::ranges::any_of(cluster.shards, [&](const Shard& shard) {
     if (shard.is_replaced) return false;
-    if (shard.home == move.to) return std::ranges::any_of(shard.nodes, takes_over);
+    if (shard.home == move.to)
+      return std::ranges::any_of(shard.nodes, takes_over) && VSWIM_RULE(region_switchover_undone);
     return move.may_take_over && !move.is_forced && shard.home == move.from && !sign_of_life(shard).empty();
   });
 }
@@ -208,7 +210,7 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
     return finish(
         Reply::error("ERR there is no region " + move.from + "; the regions are " + joined(regions, ", ")));
   const bool is_forming = cluster.forms_with > 0 ? cluster.unowned().any() : cluster.unowned().all();
-  if (plan.changes.empty() && !move.may_take_over && is_forming)
+  if (plan.changes.empty() && !move.may_take_over && is_forming && VSWIM_RULE(region_not_formed))
     return finish(
         Reply::error("TRYAGAIN slots have no shard yet, so it is not known where their homes will be"));
   if (auto batch = endorsed_substitutes(local_, cluster, move); !batch.empty()) {

@@ -24,7 +24,9 @@ bool can_be_handed_to(const Node& node, const std::string& region) {
 }
 
 // A primary that is stuck in a script keeps its lease, but it cannot hand over.
-bool is_stuck(const Shard& shard) { return is_serving(shard) && shard.primary()->facts->refusal == "BUSY"; }
+bool is_stuck(const Shard& shard) {
+  return is_serving(shard) && shard.primary()->facts->refusal == "BUSY" && VSWIM_RULE(region_stuck_script);
+}
 
 bool can_hand_over(const Shard& shard) { return is_serving(shard) && !is_stuck(shard); }
 
@@ -182,6 +184,31 @@ std::string describe_copy(const Facts& facts) {
          (facts.keys == 1 ? " key" : " keys");
 }
 
+std::string describe_move(const Shard& shard, const Node& successor, bool takes_over) {
+  const Facts& facts = *successor.facts;
+  std::string text = "moves to " + successor.address + " " +
+                     (takes_over          ? describe_copy(facts)
+                      : facts.would_evict ? "with all its writes"
+                                          : "without loss");
+  if (would_refuse_writes(shard, successor))
+    text +=
+        ", and refuses writes, and may not confirm reads, until you add a replica or lower "
+        "swim.min-sync-replicas and min-replicas-to-write" +
+        remark_on_barred_replicas(shard, successor.region);
+  if (takes_over && !facts.would_evict && !facts.refusal.empty())
+    text += ", but " + problem_as_primary(successor);
+  return text;
+}
+
+// These problems prevent a switchover, whereas a promotion may go ahead in spite of them.
+std::string why_unfit(const Shard& shard, const Node& successor) {
+  if (would_refuse_writes(shard, successor))
+    return "has too few replicas in " + successor.region +
+           " for swim.min-sync-replicas or min-replicas-to-write, or they are not in sync" +
+           remark_on_barred_replicas(shard, successor.region);
+  return successor.facts->would_evict ? problem_as_primary(successor) : "";
+}
+
 // Its servers do not accept another promotion until the successor's have failed, or have been suspected for a while.
 bool awaits_silent_successor(const Cluster& cluster, const Shard& shard) {
   const Shard* successor = shard.successor ? cluster.find(*shard.successor) : nullptr;
@@ -257,46 +284,28 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
                             : can_hand_over(shard) ? planned_successor(shard, move)
                                                    : nullptr;
     const auto name = shard_name(cluster, shard);
-    if (successor == nullptr) {
-      plan.obstacles.push_back(name + " " + why_no_move(shard, move));
+    const auto about_shard = [&](const std::string& text) { return joined(std::array{name, text}, " "); };
+    const auto obstacle = successor == nullptr ? why_no_move(shard, move)
+                          : move.may_take_over ? ""
+                                               : why_unfit(shard, *successor);
+    if (successor == nullptr || !obstacle.empty()) {
+      plan.obstacles.push_back(about_shard(obstacle));
       continue;
     }
-    const bool lacks_replicas = would_refuse_writes(shard, *successor);
-    if (lacks_replicas && !move.may_take_over) {
-      plan.obstacles.push_back(
-          name + " has too few replicas in " + move.to +
-          " for swim.min-sync-replicas or min-replicas-to-write, or they are not in sync" +
-          remark_on_barred_replicas(shard, move.to));
-      continue;
-    }
-    const bool evicts = successor->facts->would_evict;
-    if (evicts)
-      (move.may_take_over ? plan.losses : plan.obstacles)
-          .push_back(name + " " + problem_as_primary(*successor));
-    if (evicts && !move.may_take_over) continue;
-    const auto age_ms = successor->facts->age_ms;
-    const std::string how = takes_over ? describe_copy(*successor->facts)
-                            : evicts   ? "with all its writes"
-                                       : "without loss";
+    const Facts& facts = *successor->facts;
     plan.changes.push_back({shard.id,
                             successor->id,
                             {},
-                            joined(std::array{name, "moves to " + successor->address, how}, " "),
-                            successor->facts->keys > 0,
-                            successor->facts->version});
-    if (lacks_replicas)
-      plan.changes.back().description +=
-          ", and refuses writes, and may not confirm reads, until you add a replica or lower "
-          "swim.min-sync-replicas and "
-          "min-replicas-to-write" +
-          remark_on_barred_replicas(shard, move.to);
+                            about_shard(describe_move(shard, *successor, takes_over)),
+                            facts.keys > 0,
+                            facts.version});
+    if (facts.would_evict) plan.losses.push_back(about_shard(problem_as_primary(*successor)));
     if (!takes_over) continue;
-    if (!evicts && !successor->facts->refusal.empty())
-      plan.changes.back().description += ", but " + problem_as_primary(*successor);
     for (const auto& loss : avoidable_losses(shard, *successor, move))
-      plan.losses.push_back(joined(std::array{name, loss}, " "));
-    copies.emplace_back(&shard, &*successor->facts);
-    plan.age_ms = plan.age_ms && age_ms != 0 ? std::optional(std::max(*plan.age_ms, age_ms)) : std::nullopt;
+      plan.losses.push_back(about_shard(loss));
+    copies.emplace_back(&shard, &facts);
+    plan.age_ms =
+        plan.age_ms && facts.age_ms != 0 ? std::optional(std::max(*plan.age_ms, facts.age_ms)) : std::nullopt;
   }
   plan.takes_over = !copies.empty();
   assign_slots(cluster, std::move(copies), plan);
