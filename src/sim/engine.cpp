@@ -171,6 +171,7 @@ void Engine::promote() {
   gave_ = false;
   begin_history();
   disconnect_replicas();
+  while (is_over_maxmemory_ && !data_.empty()) write(std::string(data_.begin()->first), std::nullopt);
 }
 
 // A replica has replicas only while it follows another cluster.
@@ -395,6 +396,7 @@ core::EngineReport Engine::report(WorldTime now) const {
   report.down_since_ms =
       report.is_replica && !link_up_ ? static_cast<std::uint64_t>((now - link_down_since_).ms()) : 0;
   report.keys = data_.size();
+  report.would_evict = report.is_replica && is_over_maxmemory_;
   report.loaded = loaded_;
   report.loaded_of = loaded_of_;
   report.loaded_append_only = persistence_ == Persistence::append_only;

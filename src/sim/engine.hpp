@@ -50,6 +50,8 @@ class Engine {
   void load_until(WorldTime end) { loading_until_ = end; }
   // The shard log has replaced this primary over its fence, so it keeps a complete copy when it follows its successor.
   void note_hand_over() { handed_over_ = role_ == EngineRole::primary; }
+  // A replica ignores its maxmemory. If it is promoted while it is over that limit, it evicts all its keys.
+  void set_over_maxmemory(bool is_over) { is_over_maxmemory_ = is_over; }
   void apply(WorldTime now, const core::EngineAction& action);
   // `may_feed`: Core::may_feed at this very moment (rule I22).
   void on_message(WorldTime now, NodeIndex from, const EngineMessage& message, bool may_feed);
@@ -129,6 +131,7 @@ class Engine {
   bool synced_ = false;  // as a replica: has completed a sync of the shard's history, in this life
   bool gave_ = false;    // as a primary: has written or fed a replica
   bool handed_over_ = false;
+  bool is_over_maxmemory_ = false;
   std::optional<ShardId> loaded_of_;
   core::KnowHistory known_;
   bool newer_ = false;  // Core has said whose data this is, in this life

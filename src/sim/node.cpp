@@ -89,6 +89,7 @@ void Node::crash() {
   at_death_ = engine_->image();
   around_.oracle->on_crash(around_.scheduler->now(), config_.index);
   main_lane_.kill();
+  script_ends_ = {};
   end_node_thread();
   core_.reset();
   engine_.reset();
@@ -242,6 +243,7 @@ void Node::drain_provider(Instant now) {
           Duration{static_cast<std::int64_t>(rng_.below(static_cast<std::uint64_t>(traps_.pause_max.ns)))});
       ++oracle.coverage.pauses;
     }
+    if (answers_from_script(now, event)) continue;
     main_lane_.post(queue_latency(), [this, moved = std::move(event), now] {
       on_main_thread([&](Instant later) { on_event(later, moved, later - now); });
     });

@@ -131,6 +131,9 @@ class Node {
   void shared_command(std::vector<std::string> arguments, Replied replied);  // SWIM.ALL
   // `lasts`: the main thread is busy with it for so long.
   void write_key(const std::string& key, const std::string& value, Routed routed, Duration lasts = {});
+  void run_script(
+      Duration lasts);  // As in the module, the server keeps its lease and answers requests for its status.
+  void set_over_maxmemory(bool is_over) { engine_->set_over_maxmemory(is_over); }
   void propose(contract::Batch batch, const std::string& unique_value, Completed completed);
   void gossip(contract::Scope scope, contract::Batch batch, Completed completed);
   void flush_data();  // FLUSHALL; a replica refuses
@@ -191,6 +194,7 @@ class Node {
   };
   bool run_write(Instant now, ClientWrite&& write);  // false: it is held
   void run_slowly(ClientWrite&& write);
+  bool answers_from_script(Instant now, const contract::Event& event);
   void finish_write(const ClientWrite& write);
   void run_held_writes(Instant now);
   void confirm_writes(Instant now);
@@ -235,7 +239,7 @@ class Node {
   WorldTime node_timer_, main_timer_;  // when the armed timer rings; never() when none
   std::uint32_t node_spins_ = 0,
                 main_spins_ = 0;  // timer turns in a row after which the machine was overdue still
-  WorldTime last_report_, last_save_;
+  WorldTime last_report_, last_save_, script_ends_;
   core::EngineReport reported_;
   bool report_wanted_ = false;  // by Core, once its actions are carried out
   bool lease_given_back_ = false, shuts_down_ = false, may_end_ = false, reports_replicas_ = false;

@@ -78,6 +78,22 @@ void Node::run_slowly(ClientWrite&& write) {
   });
 }
 
+void Node::run_script(Duration lasts) {
+  pause_main(lasts);
+  script_ends_ = around_.scheduler->now() + lasts;
+  for (Duration delay; delay < lasts; delay = delay + Engine::tick_interval) {
+    around_.scheduler->after(delay, [this] {
+      if (around_.scheduler->now() < script_ends_) submit(contract::Pulse{});
+    });
+  }
+}
+
+bool Node::answers_from_script(Instant now, const contract::Event& event) {
+  if (around_.scheduler->now() >= script_ends_ || !core::Core::asks_for_status(event)) return false;
+  if (auto answer = core_->answer_while_busy(now, event)) submit(std::move(*answer));
+  return true;
+}
+
 void Node::run_held_writes(Instant now) {
   for (auto waiting = std::exchange(held_, {}); auto& write : waiting) run_write(now, std::move(write));
 }

@@ -12,6 +12,7 @@ RunResult RegionsRun::go() {
   const Duration max_age =
       has_long_delays() ? seconds(20) : std::array{milliseconds(300), seconds(1), seconds(8)}[rng_.below(3)];
   assign_regions(max_age);
+  if (has_untimely_moves() && world_.shards != 0) switch_over_before_formation();
   if (settle("formation")) {
     ledger_.start();
     is_chaotic() ? run_general_faults() : run_single_events();
@@ -97,6 +98,10 @@ void RegionsRun::run_single_events() {
         events.end(),
         {&RegionsRun::slow_down_home, &RegionsRun::restart_home, &RegionsRun::promote_beside_newer_region,
          &RegionsRun::restart_chosen_replica, &RegionsRun::promote_beside_busy_primary});
+  for (int weight = 0; has_untimely_moves() && weight < 4; ++weight)
+    events.insert(events.end(),
+                  {&RegionsRun::undo_switchover, &RegionsRun::move_home_to_small_servers,
+                   &RegionsRun::promote_while_bus_is_blocked, &RegionsRun::promote_past_stuck_script});
   if (has_third_region()) {
     events.insert(events.end(), 5, &RegionsRun::promote_two_regions);
     events.insert(events.end(), 5, &RegionsRun::return_to_unknown_promotion);

@@ -33,6 +33,7 @@ class RegionsRun {
   bool loses_both_regions() const { return settings_.seed % 16 == 7; }
   bool has_damaged_regions() const { return settings_.seed % 16 == 9; }
   bool has_slow_links() const { return settings_.seed % 16 == 10; }
+  bool has_untimely_moves() const { return settings_.seed % 32 == 17; }
   bool has_third_region() const { return settings_.seed % 16 == 15; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
@@ -81,6 +82,13 @@ class RegionsRun {
   void forget_promoted_region(NodeIndex primary);
   void rebuild_lost_region(NodeIndex primary);
   void create_cluster_at_lost_address(NodeIndex primary);
+
+  // untimely_moves.cpp
+  void switch_over_before_formation();
+  void undo_switchover(NodeIndex primary);
+  void move_home_to_small_servers(NodeIndex primary);
+  void promote_while_bus_is_blocked(NodeIndex primary);
+  void promote_past_stuck_script(NodeIndex primary);
 
   // third_region.cpp
   void set_region(const std::vector<NodeIndex>& nodes, const char* name);

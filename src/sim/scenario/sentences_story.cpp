@@ -127,6 +127,12 @@ std::vector<Sentence> about_the_story() {
        [](const Heard& h, const Words& w) -> Condition {
          return [heard = &h, text = w[0]] { return heard->reply && heard->reply->starts_with(text); };
        }},
+      {"reply contains <text>+",
+       [](const Heard& h, const Words& w) -> Condition {
+         return [heard = &h, text = w[0]] {
+           return heard->reply && heard->reply->find(text) != std::string::npos;
+         };
+       }},
       {"reply came",
        [](const Heard& h, const Words&) -> Condition {
          return [heard = &h] { return heard->reply.has_value(); };
