@@ -571,6 +571,8 @@ def test_draining_keeps_the_last_copy_of_a_region_while_its_replacement_is_down(
         draining.call("CONFIG", "SET", "swim.drain", "yes")
         time.sleep(12)  # A server that may leave does so after 5 s.
         equal(draining.call("DBSIZE"), 1, "the number of keys in west")
+        status = primary.call("SWIM.STATUS", "JSON")
+        check("does not finish draining until the data set has another copy in region west" in status, status)
         replacement.start()
         wait_until(lambda: "so this server leaves it" in draining.log(), "the drained server leaves", LIMIT_S)
         equal(replacement.call("GET", "key"), "value", "the key")

@@ -138,6 +138,29 @@ void warn_of_open_slots(const Cluster& cluster, const Shard& shard, std::vector<
         at(*shard.primary(), "CLUSTER SETSLOT <slot> STABLE"));
 }
 
+void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
+  const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
+  if (is_serving(shard) && std::ranges::none_of(shard.nodes, stays_at_home) &&
+      std::ranges::any_of(shard.nodes, [](const Node& node) { return !node.draining; }))
+    warnings.push_back("draining does not move the home of " + shard_name(cluster, shard) +
+                       "; add servers in " + shard.home +
+                       ", or run SWIM.REGION SWITCHOVER in another region");
+  for (const auto& copy : shard.nodes) {
+    const auto stays_near = [&](const Node& node) {
+      return node.region == copy.region && !node.draining && !node.arbiter;
+    };
+    const auto replaces_it = [&](const Node& node) { return stays_near(node) && node.facts; };
+    const auto keeps_region = [&](const Shard& other) {
+      return std::ranges::any_of(other.nodes, stays_near);
+    };
+    if (copy.draining && copy.is_remote && copy.facts && std::ranges::none_of(shard.nodes, replaces_it) &&
+        std::ranges::any_of(cluster.shards, keeps_region))
+      warnings.push_back(copy.address + " does not finish draining until " + shard_name(cluster, shard) +
+                         " has another copy in region " + copy.region +
+                         ", or all servers of that region are draining");
+  }
+}
+
 }  // namespace
 
 std::set<std::string> data_regions(const Cluster& cluster) {
@@ -256,12 +279,7 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
     if (unfit != shard.nodes.end())
       problems.push_back("if region " + unfit->region + " became its home, " + shard_name(cluster, shard) +
                          " " + problem_as_primary(*unfit));
-    const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
-    if (is_serving(shard) && std::ranges::none_of(shard.nodes, stays_at_home) &&
-        std::ranges::any_of(shard.nodes, [](const Node& node) { return !node.draining; }))
-      warnings.push_back("draining does not move the home of " + shard_name(cluster, shard) +
-                         "; add servers in " + shard.home +
-                         ", or run SWIM.REGION SWITCHOVER in another region");
+    warn_of_draining(cluster, shard, warnings);
     for (const auto& region : regions) {
       const auto is_in_sync = [&](const Node& node) {
         return node.region == region && node.facts && node.facts->in_sync;
