@@ -149,7 +149,9 @@ class Operator(SidecarActions, ScalingActions):
         before = self.copies.survey(self.servers)
         how(servers)
         self.reap()
-        self.losses.append(Loss(before, self.copies.survey(self.servers, starting)))
+        # A server that cannot write its state file at the start stays out of the cluster, so nobody learns of its copy.
+        joining = [server for server in starting if server not in self.disks.failed - self.disks.full]
+        self.losses.append(Loss(before, self.copies.survey(self.servers, joining)))
         self.launch(starting)
 
     def launch(self, servers):

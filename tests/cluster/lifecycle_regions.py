@@ -116,15 +116,24 @@ class RegionActions:
     def failover(self, server):
         if region_of(server):  # Right after a switchover, the server may not know yet that it is remote.
             self.expect_move(server)
-        if self.is_remote(server):
+        # A failover within the new home takes over a switchover that is still under way.
+        is_under_way = any(now() < self.switchovers_end.get(other, 0) for other in self.servers_in(region_of(server)))
+        if is_under_way or self.is_remote(server):
             self.switchovers_end[server] = now() + SWITCHOVER_S
         super().failover(server)
 
-    def take_down(self, servers, *arguments, **options):
-        """If the successor fails during a switchover, the former home may take over again."""
-        for successor in (server for server in servers if now() < self.switchovers_end.get(server, 0)):
+    def expect_former_home(self, failing):
+        """If the successor fails or freezes during a switchover, the former home may take over again."""
+        for successor in (server for server in failing if now() < self.switchovers_end.get(server, 0)):
             self.expect_move(next(server for server in self.servers if region_of(server) != region_of(successor)))
+
+    def take_down(self, servers, *arguments, **options):
+        self.expect_former_home(servers)
         return super().take_down(servers, *arguments, **options)
+
+    def frozen(self, servers):
+        self.expect_former_home(servers)
+        return super().frozen(servers)
 
     def move_slot(self, key, source, target):
         self.expect_move(target, [key], math.inf)
@@ -139,14 +148,16 @@ class RegionActions:
         super().drain_server(server)
 
     def servers_that_can_be_drained(self):
-        """A server at home can only be relieved by others in its region."""
+        """A server can only be relieved by others in its region. A remote one needs no relief if its whole region is draining."""
         draining = super().servers_that_can_be_drained()
-        needed = self.shards_to_keep() * (2 if self.deployment.confirmed == "yes" else 1)
 
         def has_relief(server):
-            return len(set(self.servers_in(region_of(server))) - {*draining, *self.arbiters}) >= needed
+            staying = len(set(self.servers_in(region_of(server))) - {*draining, *self.arbiters})
+            if self.is_remote(server):
+                return staying == 0 or staying >= (self.present_shards() if self.deployment.shards else 1)
+            return staying >= self.shards_to_keep() * (2 if self.deployment.confirmed == "yes" else 1)
 
-        return [server for server in draining if not region_of(server) or has_relief(server) or self.is_remote(server)]
+        return [server for server in draining if not region_of(server) or has_relief(server)]
 
     # -- actions
 

@@ -21,13 +21,16 @@ class ScalingActions:
     def least_shards(self):
         return min(server.config.get("swim.shards", 0) for server in self.servers)
 
+    def present_shards(self):
+        for server in self.running():
+            with contextlib.suppress(OSError, RespError):
+                return int(server.cluster_info()["cluster_size"])
+        return 1
+
     def shards_to_keep(self):
         """Without swim.rebalance, a spare to which the operator has moved a slot remains a shard."""
-        if self.deployment.shards and self.deployment.rebalance == "no":
-            for server in self.running():
-                with contextlib.suppress(OSError, RespError):
-                    return max(self.least_shards(), int(server.cluster_info()["cluster_size"]))
-        return max(self.least_shards(), 1)
+        keeps_all = self.deployment.shards and self.deployment.rebalance == "no"
+        return max(self.least_shards(), self.present_shards() if keeps_all else 1)
 
     def drain_server(self, server):
         configure(server, "swim.drain", "yes")
