@@ -48,6 +48,8 @@ void Administrators::send(NodeIndex at, const std::vector<std::string>& command,
   cluster_.node(at).shared_command(command, [=, this, before = passwords_](const core::Reply& reply) mutable {
     const auto error = core::reply_error(reply);
     if (!error.empty() && !error.starts_with("PARTIAL")) return;
+    // A lone server that has been given slots is a cluster of its own, and discards its changes before it joins.
+    if (!is_member(at)) return;
     on_success();
     auto present = passwords_.begin();
     for (auto& password : before) password.may_be_revoked = present++->may_be_revoked;

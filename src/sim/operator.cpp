@@ -65,7 +65,9 @@ void Operator::bring_in(NodeIndex index) {
             if (reply == "+OK") {
               ++cluster_->oracle().coverage.joins;
             } else if (cluster_->node(index).alive()) {
-              cluster_->node(index).command({"FLUSHSLOTS"}, {});
+              const bool has_own_users =
+                  reply.find("CLUSTER RESET at the joining server") != std::string::npos;
+              cluster_->node(index).command({has_own_users ? "RESET" : "FLUSHSLOTS"}, {});
             }
           });
   busy_until_[index] = cluster_->now() + patience;
