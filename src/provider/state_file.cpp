@@ -10,7 +10,7 @@ constexpr std::size_t file_slack_bytes = 1024 * 1024;  // below this a compactio
 // Hints need not be fresher than this, nor be written more often than so much for each member or register.
 constexpr Duration members_interval = seconds(1), gossip_interval = seconds(5);
 constexpr Duration interval_each = milliseconds(30);
-constexpr Duration wait_for_barred_slots = seconds(30);  // An arbiter has no Core that would save them.
+constexpr Duration wait_for_barred_slots = seconds(30);  // A host of the C interface may never save any.
 
 Duration hint_rest(Duration least, std::size_t entries) {
   return std::max(least, interval_each * static_cast<std::int64_t>(entries));

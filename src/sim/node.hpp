@@ -131,8 +131,8 @@ class Node {
   void shared_command(std::vector<std::string> arguments, Replied replied);  // SWIM.ALL
   // `lasts`: the main thread is busy with it for so long.
   void write_key(const std::string& key, const std::string& value, Routed routed, Duration lasts = {});
-  void run_script(
-      Duration lasts);  // As in the module, the server keeps its lease and answers requests for its status.
+  // As in the module, the server keeps its lease during the script, and answers requests for its status.
+  void run_script(Duration lasts);
   void set_over_maxmemory(bool is_over) { engine_->set_over_maxmemory(is_over); }
   void propose(contract::Batch batch, const std::string& unique_value, Completed completed);
   void gossip(contract::Scope scope, contract::Batch batch, Completed completed);
