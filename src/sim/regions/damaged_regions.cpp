@@ -60,9 +60,7 @@ void RegionsRun::promote_after_unlogged_move(NodeIndex primary) {
   if (!settle("a switchover")) return;
   ledger_.checks_reads = false;
   const WorldTime before_move = cluster_.now();
-  for (const auto from : sides_[lost]) {
-    for (const auto node : sides_[to]) cluster_.network().set_extra_loss(from, node, 1'000'000);
-  }
+  block_bus(sides_[lost], sides_[to]);
   move_slot();
   cluster_.run_for(seconds(15));
   for (const auto node : sides_[lost]) cluster_.crash(node);

@@ -92,6 +92,8 @@ class RegionsRun {
 
   // third_region.cpp
   void set_region(const std::vector<NodeIndex>& nodes, const char* name);
+  // Replication still works.
+  void block_bus(const std::vector<NodeIndex>& senders, const std::vector<NodeIndex>& receivers);
   std::array<std::vector<NodeIndex>, 2> split_off_third_region(NodeIndex primary);
   bool promote_both(std::array<std::vector<NodeIndex>, 2>& regions, Region lost);
   void promote_two_regions(NodeIndex primary);

@@ -87,9 +87,7 @@ void RegionsRun::promote_beside_newer_region(NodeIndex primary) {
   const Region lost = region_of(primary), other = 1 - lost;
   const auto [second, third] = split_off_third_region(primary);
   cluster_.split(sides_[lost], second);
-  for (const auto from : sides_[lost]) {
-    for (const auto to : third) cluster_.network().set_extra_loss(from, to, 1'000'000);
-  }
+  block_bus(sides_[lost], third);
   cluster_.run_for(seconds(3) + up_to(seconds(5)));
   const WorldTime replicated = cluster_.now() - milliseconds(500);
   for (const auto node : sides_[lost]) cluster_.crash(node);

@@ -38,15 +38,17 @@ void RegionsRun::move_home_to_small_servers(NodeIndex primary) {
     ledger_.expect_writes(began_, cluster_.now(), "a move to small servers");
 }
 
+void RegionsRun::block_bus(const std::vector<NodeIndex>& senders, const std::vector<NodeIndex>& receivers) {
+  for (const auto from : senders) {
+    for (const auto to : receivers) cluster_.network().set_extra_loss(from, to, 1'000'000);
+  }
+}
+
 // The home looks lost, because only replication still crosses the link.
 void RegionsRun::promote_while_bus_is_blocked(NodeIndex primary) {
   const Region home = region_of(primary);
-  for (const auto from : sides_[home]) {
-    for (const auto to : sides_[1 - home]) {
-      cluster_.network().set_extra_loss(from, to, 1'000'000);
-      cluster_.network().set_extra_loss(to, from, 1'000'000);
-    }
-  }
+  block_bus(sides_[home], sides_[1 - home]);
+  block_bus(sides_[1 - home], sides_[home]);
   cluster_.run_for(up_to(seconds(15)));
   cluster_.node(any_of(sides_[1 - home])).command({"REGION", "PROMOTE", "FROM", region_names[home]}, {});
   cluster_.run_for(seconds(15));
