@@ -68,16 +68,28 @@ std::optional<Advice> advice_on_lost_home(const Cluster& cluster, const Shard& s
           preparation + ": " + at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
 }
 
-// A promotion with FORCE leaves out a shard whose remote replicas are down.
-std::optional<Advice> advice_on_stopped_copy(const Cluster& cluster, const Shard& shard) {
-  const Node* copy = stopped_copy(cluster, shard);
-  if (copy == nullptr || shard.slots.none() || answers_from(cluster, shard.home)) return std::nullopt;
-  return Advice{shard_name(cluster, shard) + " is not served here: neither its home region " + shard.home +
-                    " nor its copy in " + copy->region + " answers",
-                "wait for region " + shard.home +
-                    ", which keeps serving if it is only cut off; only if you know that it is lost, start " +
-                    copy->address +
-                    " again, and then run: " + at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
+// A promotion with FORCE leaves out a shard whose remote replicas are down or have no usable copy.
+std::optional<Advice> advice_on_missing_copy(const Cluster& cluster, const Shard& shard) {
+  if (shard.slots.none() || shard.home.empty() || shard.successor || answers_from(cluster, shard.home))
+    return std::nullopt;
+  const std::string problem = shard_name(cluster, shard) + " is not served here: ";
+  const std::string wait = "wait for region " + shard.home +
+                           ", which keeps serving if it is only cut off; only if you know that it is lost";
+  if (const Node* copy = stopped_copy(cluster, shard))
+    return Advice{
+        problem + "neither its home region " + shard.home + " nor its copy in " + copy->region + " answers",
+        wait + ", start " + copy->address +
+            " again, and then run: " + at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
+  if (std::ranges::any_of(shard.nodes, [](const Node& node) { return node.is_remote && !node.facts; }))
+    return std::nullopt;
+  const Node* survivor = best_survivor(shard, true);
+  const Node& lost = shard.nodes.front();
+  return Advice{
+      problem + "its home region " + shard.home + " does not answer, and no other region has a usable copy",
+      wait + " for good, continue without the shard's data" +
+          (survivor != nullptr ? ": " + at(*survivor, "CLUSTER FAILOVER TAKEOVER")
+                               : " by forgetting each of its servers: " +
+                                     at(contact(cluster), "CLUSTER FORGET " + lost.id.hex()))};
 }
 
 // A home that has learned of a newer copy keeps waiting when the link fails.
@@ -221,7 +233,7 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
         return Advice{"this server is cut off from region " + shard.home, advice->remedy};
     }
     for (const auto& shard : cluster.shards) {
-      if (auto advice = advice_on_stopped_copy(cluster, shard)) return advice;
+      if (auto advice = advice_on_missing_copy(cluster, shard)) return advice;
     }
   }
   const auto is_elsewhere = [&](const Shard& other) {
@@ -242,6 +254,7 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
             at(*shard.primary(), "CONFIG SET swim.sync-shortage-refuses no")};
   if (finding.level == Level::down) {
     if (auto advice = advice_on_lost_home(cluster, shard)) return advice;
+    if (auto advice = advice_on_missing_copy(cluster, shard)) return advice;
     constexpr Cause with_quorum[] = {Cause::no_failover, Cause::no_recent_copy, Cause::not_serving,
                                      Cause::failing_over};
     const bool has_quorum = std::ranges::count(with_quorum, finding.cause) > 0 && shard.word() != nullptr &&

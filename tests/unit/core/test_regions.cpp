@@ -261,16 +261,24 @@ TEST_CASE("a promotion is advised if new servers answer at the addresses of a sh
   CHECK(advice->remedy.ends_with("-h 10.0.0.2 -p 6379 SWIM.REGION PROMOTE FROM east"));
 }
 
-TEST_CASE("a server that is cut off names the stopped copy of a shard that was not promoted") {
+TEST_CASE("the advice on a shard that a promotion has left out sends no command to the lost region") {
   LostEast lost;
   lost.status.shards[0].home = "west";
-  Node& stopped = lost.status.shards[1].nodes[0];
-  stopped.address = "10.0.0.2:6379";
-  stopped.is_remote = true;
-  stopped.facts.reset();
-  const auto advice = region_advice(lost.status, {Level::down, Cause::cut_off, {}, {}, {}});
-  REQUIRE(advice);
-  CHECK(advice->remedy.ends_with("-h 10.0.0.2 -p 6379 SWIM.REGION PROMOTE FROM east"));
+  lost.status.shards[0].nodes[0].address = "10.0.0.3:6379";
+  Shard& shard = lost.status.shards[1];
+  shard.nodes.emplace_back().region = "east";
+  Node& copy = shard.nodes[0];
+  copy.address = "10.0.0.2:6379";
+  copy.is_remote = true;
+  const auto remedy = [&, cause = GENERATE(Cause::cut_off, Cause::no_primary)] {
+    return region_advice(lost.status, {Level::down, cause, {&shard}, {}, {}}).value_or(Advice{}).remedy;
+  };
+  copy.facts->has_copy = false;
+  CHECK(remedy().ends_with("-h 10.0.0.2 -p 6379 CLUSTER FAILOVER TAKEOVER"));
+  copy.facts.reset();
+  CHECK(remedy().ends_with("-h 10.0.0.2 -p 6379 SWIM.REGION PROMOTE FROM east"));
+  shard.nodes.erase(shard.nodes.begin());
+  CHECK(remedy().ends_with("-h 10.0.0.3 -p 6379 CLUSTER FORGET " + shard.nodes[0].id.hex()));
 }
 
 TEST_CASE("a forgotten server does not state the cost of a takeover, because it does not advise one") {
