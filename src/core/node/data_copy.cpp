@@ -25,8 +25,8 @@ void DataCopy::track_writes(const EngineReport& report) {
 void DataCopy::on_report(const EngineReport& report) {
   const auto remember = [this] {
     const DataVersion own = version();
-    if (is_primary() || !own.known()) return;
-    if (!supersedes(previous_, own)) previous_ = own;
+    if (is_primary() || !own.known() || own == before_sync_) return;
+    if (!supersedes(previous_, own)) previous_ = version_at_last_write();
     if (!supersedes(before_sync_, own)) before_sync_ = own;
   };
   // A full sync may have begun, or even ended, since the last report.
@@ -67,7 +67,8 @@ void DataCopy::on_in_sync() {
 
 void DataCopy::on_new_primary(bool handed_over) {
   if (!is_current()) return;
-  previous_ = before_sync_ = version();
+  previous_ = version_at_last_write();
+  before_sync_ = version();
   enter(is_primary() && !handed_over ? State::deposed : State::behind);
 }
 

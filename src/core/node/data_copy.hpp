@@ -53,7 +53,7 @@ class DataCopy {
   // Another primary may have served for longer than `limit` before this server heard of it.
   bool was_away(Duration limit) const;
 
-  // What the server had before it last got in sync with a primary. It is unknown once forget_previous() has been called.
+  // The last write that the server had before it got in sync with a primary. It is unknown once forget_previous() has been called.
   const DataVersion& previous() const { return previous_; }
   void forget_previous() { previous_ = {}; }
 

@@ -162,4 +162,11 @@ TEST_CASE("pings do not count as writes, even across a change of the primary") {
   receive({"b", 4, 146});
   CHECK_FALSE(server.copy.has_same_writes({"a", 3, 114}));
   CHECK(server.copy.version_at_last_write() == DataVersion{"b", 4, 146});
+  receive({"b", 4, 160});
+  receive({"b", 4, 174});
+  server.copy.on_new_primary(false);
+  server.report.link_up = false;
+  server.report.sync_in_progress = true;
+  receive({"b", 4, 174});
+  CHECK(server.copy.previous() == DataVersion{"b", 4, 146});
 }
