@@ -166,6 +166,7 @@ def test_promote_needs_force_if_a_shard_has_no_copy():
         cluster.wait_replicated()
         wait_for_status(survivor, "no replica in region west is in sync")
         check_refusal(survivor, ["SWITCHOVER"], "has no replica in west that is in sync")
+        lost_id = not_copied.id()
         cluster.kill(cluster.east)
         check_refusal(survivor, PROMOTE, "has no usable copy in west. With FORCE")
         equal(survivor.role(), "slave", "the role after the refusals")
@@ -173,6 +174,7 @@ def test_promote_needs_force_if_a_shard_has_no_copy():
         check("is left out" in reply and f"moves to {address_text(survivor)}" in reply, reply)
         equal(wait_until(lambda: survivor.call("GET", tag_of(0)), "the copy is served", LIMIT_S), "value", "the key")
         check_error(survivor.ask("GET", tag_of(SLOTS - 1)), ("MOVED", "CLUSTERDOWN"), "a read of the other shard")
+        wait_for_status(survivor, "no other region has a usable copy", f"CLUSTER FORGET {lost_id}")
 
 
 def test_a_file_from_before_a_promotion_does_not_replace_a_remote_copy():
@@ -250,6 +252,45 @@ def test_a_promoted_copy_deletes_the_keys_of_a_slot_that_has_moved_away():
         move(target, *PROMOTE)
         wait_until(lambda: copy.call("KEYS", "*") == [tag_of(1)], "only the key that has not moved is left", LIMIT_S)
         wait_for_status(copy, "the slots had moved there before this copy was promoted")
+
+
+def test_a_promoted_shard_keeps_the_keys_of_an_abandoned_import():
+    with TwoRegions(1, 2) as cluster:
+        lost, source, copy = cluster
+        cluster.assemble([lost, copy], [source]).wait_homes(cluster.east, cluster.west)
+
+        def import_key(target, slot):
+            wait_until(lambda: source.call("SET", tag_of(slot), "value"), "a write")
+            wait_until(lambda: target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id()), "the import begins")
+            source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
+            source.call("MIGRATE", target.host, target.port, tag_of(slot), 0, 10_000)
+            source.call("CLUSTER", "SETSLOT", slot, "STABLE")
+
+        import_key(lost, SLOTS - 1)
+        cluster.wait_replicated()
+        lost.lose()
+        move(source, *PROMOTE)
+        cluster.wait_homes(cluster.west, cluster.west)
+        import_key(copy, SLOTS - 2)
+        copy.call("CLUSTER", "SETSLOT", SLOTS - 2, "STABLE")
+        time.sleep(2)  # A promoted copy asks about its leftover keys ten times a second.
+        equal(copy.call("DBSIZE"), 2, "the number of imported keys")
+
+
+def test_a_home_that_was_idle_while_it_was_cut_off_reports_no_dropped_writes():
+    with TwoRegions(1, 1, {"repl-ping-replica-period": 1}) as cluster:
+        primary, copy = cluster
+        cluster.assemble().wait_homes(cluster.east)
+        wait_until(lambda: primary.call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        cluster.cut()
+        offset = primary.call("ROLE")[1]
+        wait_until(lambda: primary.call("ROLE")[1] > offset + 50, "the primary has sent several pings")
+        move(copy, *PROMOTE)
+        wait_until(lambda: copy.call("SET", "key", "later"), "the copy serves", LIMIT_S)
+        cluster.restore()
+        wait_until(lambda: follows(primary, copy), "the former primary follows the copy", LIMIT_S)
+        equal(info(primary)["swim_dropped_bytes"], "0", "the dropped bytes")
 
 
 def test_forgotten_servers_do_not_form_their_shard_again():

@@ -38,9 +38,9 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
                           slots,
                           is_enabled,
                           next_attempt(local_, old),
-                          by_user ? lowest_claim(local_, old, ordered_ms) : 0};
+                          by_user ? lowest_claim(local_, old, ordered_ms) : 0,
+                          settings_.region.empty() ? SlotSet{} : partly_imported_slots(local_)};
   has_founded_ = has_resumed_ = true;
-  leftovers_.on_founding(founding);
   if (by_user)
     operations_.save_gossip({local_.gossip_write(intent_key(local_.self()), founding_text(founding))});
   const auto then = [this, founding](const contract::Completed& done) {
@@ -131,7 +131,7 @@ void Founder::name_first_primary() {
 // an append-only file, so versions count where there are any.
 std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) const {
   const auto* parting = local_.lineage.parting(local_.shard(), winner);
-  if (parting == nullptr) return std::nullopt;
+  if (parting == nullptr || copy_.has_same_writes(parting->version)) return std::nullopt;
   const DataVersion own = local_.shard() == parting->of ? copy_.version() : DataVersion{};
   const Age age = compare(own, parting->version);
   auto event = uses_.discarded.make_event(winner);

@@ -24,6 +24,9 @@ SlotEntry after(const LocalNode& local, const SlotJob& job, Slot slot, SlotEntry
   if (!job.change || job.change->slot != slot || !may_change(*job.change, entry)) return entry;
   const auto& to = job.change->to;
   if (to.state == SlotState::none) return given_up(entry);
+  // The claim keeps the slot's entry in the log if the import is abandoned, so that its keys are not taken for leftovers.
+  if (to.state == SlotState::importing && VSWIM_RULE(region_imported_keys))
+    entry.claim = std::max<ClaimNumber>(entry.claim, 1);
   return {to.state, state_owns(to.state) && !state_owns(entry.state) ? claim(to.claim) : entry.claim,
           to.peer};
 }
