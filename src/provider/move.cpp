@@ -5,6 +5,8 @@
 //   leave    the old shard commits the removal (or cannot: the old seat stays a plain voter, like a witness)
 //   enter    the new shard commits the addition (queued there, never "busy")
 //   record   durable: the new membership; then, and only then, the Core's namespaces change
+#include <algorithm>
+
 #include "provider/state.hpp"
 
 namespace vswim::provider {

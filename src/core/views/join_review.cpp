@@ -4,6 +4,7 @@
 #include <set>
 
 #include "core/registers/metadata.hpp"
+#include "core/registers/slot_table.hpp"
 
 namespace vswim::core {
 
