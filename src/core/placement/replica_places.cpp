@@ -205,6 +205,22 @@ bool lacks_remote_copies(const Picture& picture, const PlacedShard& shard, const
          copies_in(picture.free, region) == 0;
 }
 
+// Gives the shard one of the free servers in that region that `plan` leaves over, unless it will have `wanted` copies there.
+void add_copy_if_needed(const Picture& picture, const PlacedShard& shard, const std::string& region,
+                        std::size_t wanted, Plan& plan) {
+  auto copies = copies_in(shard.members, region);
+  const PlacedServer* best = nullptr;
+  for (const auto& server : picture.free) {
+    if (server.region != region) continue;
+    if (const auto place = plan.find(server.id); place != plan.end()) {
+      copies += place->second == shard.shard ? 1 : 0;
+    } else if (best == nullptr || cost(server, shard) < cost(*best, shard)) {
+      best = &server;
+    }
+  }
+  if (copies < wanted && best != nullptr) plan[best->id] = shard.shard;
+}
+
 }  // namespace
 
 std::size_t copies_in(const std::vector<PlacedServer>& servers, const std::string& region) {
@@ -273,18 +289,18 @@ Plan plan_replicas(const Picture& picture, std::size_t replicas, std::size_t bar
 
 void add_home_replicas(const Picture& picture, Plan& plan) {
   for (const auto& shard : picture.shards) {
-    if (shard.home.empty()) continue;
-    auto copies = copies_in(shard.members, shard.home);
-    const PlacedServer* best = nullptr;
-    for (const auto& server : picture.free) {
-      if (server.region != shard.home) continue;
-      if (const auto place = plan.find(server.id); place != plan.end()) {
-        copies += place->second == shard.shard ? 1 : 0;
-      } else if (best == nullptr || cost(server, shard) < cost(*best, shard)) {
-        best = &server;
-      }
+    if (!shard.home.empty()) add_copy_if_needed(picture, shard, shard.home, 2, plan);
+  }
+}
+
+void add_remote_replicas(const Picture& picture, Plan& plan) {
+  std::set<std::string> regions;
+  for (const auto& server : picture.free) regions.insert(server.region);
+  for (const auto& shard : picture.shards) {
+    for (const auto& region : regions) {
+      if (regions_differ(shard.home, region))
+        add_copy_if_needed(picture, shard, region, 1 + picture.confirming_replicas, plan);
     }
-    if (copies < 2 && best != nullptr) plan[best->id] = shard.shard;
   }
 }
 

@@ -50,6 +50,8 @@ std::map<NodeId, ShardId> plan_replicas(const Picture& picture, std::size_t repl
 // Remote replicas count towards `replicas`, but none of them takes over. So a shard without a replica at home gets one of the free
 // servers there that `plan` leaves over.
 void add_home_replicas(const Picture& picture, std::map<NodeId, ShardId>& plan);
+// Likewise, a shard gets a free server in another region if it has too few there to confirm writes after a switchover.
+void add_remote_replicas(const Picture& picture, std::map<NodeId, ShardId>& plan);
 
 // A shard that has too few servers in a region to move its home there gets one remote replica of a shard that has at least two more
 // there. Nothing moves while that region has free servers, or the shard has a failed member, because those may fill the gap.
