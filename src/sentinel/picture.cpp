@@ -142,16 +142,23 @@ std::optional<NodeId> Knowledge::best_of(const std::vector<Instance>& replicas) 
   return best == nullptr ? std::nullopt : std::optional(best->id);
 }
 
-// Who has no seat does not know the voters, and takes all members for them.
+// A server without a seat does not know the voters. It assumes that every member votes, except those outside the primary's region.
 void Knowledge::count_votes(Picture& picture) const {
-  std::size_t alive = 0, beside_primary = 0;
+  const auto* primary = view_.info(picture.primary->id);
+  const auto votes = [&](const NodeId& id) {
+    if (seat_) return std::ranges::count(seat_->voters, id) > 0;
+    const auto* info = view_.info(id);
+    return primary == nullptr || info == nullptr || !core::regions_differ(primary->region, info->region);
+  };
+  std::size_t voters = 0, alive = 0, beside_primary = 0;
   for (const auto& [id, member] : view_.members()) {
-    const bool votes = !seat_ || std::count(seat_->voters.begin(), seat_->voters.end(), id) > 0;
-    if (!votes || member.health != contract::Health::ok) continue;
+    if (!votes(id)) continue;
+    ++voters;
+    if (member.health != contract::Health::ok) continue;
     ++alive;
     if (id != picture.primary->id) ++beside_primary;
   }
-  picture.quorum = (seat_ ? seat_->voters.size() : view_.members().size()) / 2 + 1;
+  picture.quorum = (seat_ ? seat_->voters.size() : voters) / 2 + 1;
   picture.in_touch = seat_ ? seat_->in_touch : alive >= picture.quorum;
   if (picture.primary->id == self() && !leased_) picture.in_touch = false;
   picture.outlives_primary = beside_primary >= picture.quorum;

@@ -12,7 +12,8 @@ from expect import check_error
 from harness import Cluster, check, equal, load_keys, main, missing_keys, settles, wait_until
 from numbered_writes import AgeReader, NumberedWriter
 from region_commands import PROMOTE, check_refusal, move, wait_for_status
-from resp import SLOTS, tag_of
+from resp import SLOTS, Client, tag_of
+from sets import DataSet
 from test_follow import follows
 from test_migrate_slots import migrations
 from test_scale import check_served, scale
@@ -559,6 +560,23 @@ def test_the_only_remote_replica_with_a_link_does_not_move_to_another_shard():
         check(follows(current, donor), "the only current copy has moved")
         broken.call("CONFIG", "SET", "masterauth", "")
         wait_until(lambda: follows(current, other), "the replica moves once it is spare", LIMIT_S)
+
+
+def test_a_remote_arbiter_that_is_cut_off_names_no_primary():
+    with TwoRegions(2, 3) as cluster:
+        data_set = DataSet(4, arbiters=1, sentinels=True, of=cluster.servers)
+        cluster.start()
+        wait_until(lambda: len(cluster.east.primaries() + cluster.west.primaries()) <= 2, "the set has formed", LIMIT_S)
+        move(cluster.east[0], "SWITCHOVER")
+
+        def named_host():
+            with contextlib.closing(Client(cluster.west.place.address, data_set.arbiters[0].sentinel_port)) as client:
+                reply = client.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+            return reply[0] if isinstance(reply, list) else None
+
+        wait_until(lambda: named_host() == cluster.east.place.address, "the arbiter names the primary")
+        cluster.cut()
+        wait_until(lambda: named_host() is None, "the arbiter names no primary", LIMIT_S)
 
 
 def test_draining_keeps_the_last_copy_of_a_region_while_its_replacement_is_down():
