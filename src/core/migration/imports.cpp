@@ -1,6 +1,7 @@
 #include "core/migration/imports.hpp"
 
 #include "core/data/destruction.hpp"
+#include "core/failover/kinship.hpp"
 #include "core/node/slot_batch.hpp"
 
 namespace vswim::core {
@@ -61,6 +62,8 @@ void Imports::step_taking(const JobId& id, const ImportRegister& reg, Job& job) 
   if (job.contact_at == Instant{}) job.contact_at = now_;
   if (now_ >= job.contact_at + settings_.migration_silence && error.empty())
     error = "Timed out after too long with no interaction";
+  if (error.empty() && successor_of(local_, reg.source) && VSWIM_RULE(import_from_replaced_shard))
+    error = "a takeover has replaced the source";
   if (!error.empty() && !holds<Activating>(job.attempt.phase)) return give_up(id, reg, job);
   step_attempt(id, reg, job);
 }
