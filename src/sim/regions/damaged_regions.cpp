@@ -61,11 +61,35 @@ void RegionsRun::promote_after_unlogged_move(NodeIndex primary) {
   ledger_.checks_reads = false;
   const WorldTime before_move = cluster_.now();
   block_bus(sides_[lost], sides_[to]);
-  move_slot();
+  move_slot(ledger_.any_slot());
   cluster_.run_for(seconds(15));
   for (const auto node : sides_[lost]) cluster_.crash(node);
   if (!promote_until_served(to) || !settle("a promotion after a slot migration")) return;
   ledger_.expect_writes(began_, before_move, "a promotion after a slot migration");
+  ledger_.checks_reads = true;
+}
+
+// The source's remote replicas miss all or the end of a slot migration. Some copies restart when the source's region is lost.
+void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
+  const core::Slot slot = ledger_.any_slot();
+  const auto source = ledger_.server_of(slot);
+  if (!source) return;
+  const Region lost = region_of(*source), to = 1 - lost;
+  const WorldTime replicated = cluster_.now() - milliseconds(500);
+  ledger_.checks_reads = false;
+  for (const auto node : members(cluster_.shard_of(*source), to)) cluster_.isolate(node);
+  move_slot(slot);
+  cluster_.run_for(up_to(seconds(10)));
+  for (const auto node : sides_[lost]) cluster_.crash(node);
+  cluster_.heal();
+  for (const auto node : sides_[to]) {
+    if (rng_.below(2) == 0) continue;
+    cluster_.crash(node);
+    cluster_.restart(node);
+  }
+  cluster_.run_for(seconds(5) + up_to(seconds(10)));
+  if (!promote_until_served(to) || !settle("a promotion after a missed migration")) return;
+  ledger_.expect_writes(began_, replicated, "a promotion after a missed migration");
   ledger_.checks_reads = true;
 }
 

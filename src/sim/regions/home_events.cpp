@@ -34,8 +34,7 @@ void RegionsRun::cut_link(NodeIndex /*primary*/) {
     violate("I36", "a partition has failed writes at home");
 }
 
-void RegionsRun::move_slot() {
-  const core::Slot slot = ledger_.any_slot();
+void RegionsRun::move_slot(core::Slot slot) {
   const auto source = ledger_.server_of(slot);
   for (NodeIndex target = 0; source && target < cluster_.size(); ++target) {
     if (target == source || !cluster_.serves(target)) continue;
@@ -63,7 +62,7 @@ void RegionsRun::move_slot_unseen(NodeIndex /*primary*/) {
     for (const auto replica : members(cluster_.shard_of(primary), 1 - region_of(primary)))
       disturb_replica(primary, replica);
   }
-  move_slot();
+  move_slot(ledger_.any_slot());
   cluster_.run_for(replication_delay() + seconds(1));
   if (settle("a slot migration")) ledger_.expect_writes(began_, cluster_.now(), "a slot migration");
 }
@@ -72,7 +71,7 @@ void RegionsRun::switch_over(NodeIndex primary) {
   const Region to = 1 - region_of(primary);
   const ShardId shard = cluster_.shard_of(primary);
   const auto full_syncs = cluster_.oracle().coverage.full_syncs;
-  if (rng_.below(3) == 0) move_slot();
+  if (rng_.below(3) == 0) move_slot(ledger_.any_slot());
   const auto reply = cluster_.call(any_of(sides_[to]), {"REGION", "SWITCHOVER"}).value_or("no reply");
   if (reply.find("The switchover is complete") == std::string::npos) return violate("liveness", reply);
   if (rng_.below(2) == 0) {  // One shard goes back, so that both regions are homes.

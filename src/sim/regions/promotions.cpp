@@ -32,7 +32,7 @@ void RegionsRun::promote(NodeIndex primary) {
   if (rng_.below(2) == 0) {
     for (const auto replica : members(cluster_.shard_of(primary), to)) cluster_.cut(primary, replica);
   }
-  if (rng_.below(4) != 0) move_slot();
+  if (rng_.below(4) != 0) move_slot(ledger_.any_slot());
   cluster_.run_for(up_to(rng_.below(2) == 0 ? milliseconds(600) : seconds(3)));
   ledger_.checks_reads = false;
   cluster_.split(sides_[0], sides_[1]);

@@ -102,6 +102,7 @@ void RegionsRun::run_single_events() {
     events.insert(events.end(),
                   {&RegionsRun::undo_switchover, &RegionsRun::move_home_to_small_servers,
                    &RegionsRun::promote_while_bus_is_blocked, &RegionsRun::promote_past_stuck_script});
+  if (has_outdated_copies()) events.insert(events.end(), 16, &RegionsRun::promote_after_missed_move);
   if (has_third_region()) {
     events.insert(events.end(), 5, &RegionsRun::promote_two_regions);
     events.insert(events.end(), 5, &RegionsRun::return_to_unknown_promotion);

@@ -34,6 +34,7 @@ class RegionsRun {
   bool has_damaged_regions() const { return settings_.seed % 16 == 9; }
   bool has_slow_links() const { return settings_.seed % 16 == 10; }
   bool has_untimely_moves() const { return settings_.seed % 32 == 17; }
+  bool has_outdated_copies() const { return settings_.seed % 32 == 18; }
   bool has_third_region() const { return settings_.seed % 16 == 15; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
@@ -51,7 +52,7 @@ class RegionsRun {
   // home_events.cpp
   void lose_primary(NodeIndex primary);
   void cut_link(NodeIndex primary);
-  void move_slot();
+  void move_slot(core::Slot slot);
   void disturb_replica(NodeIndex primary, NodeIndex replica);
   void move_slot_unseen(NodeIndex primary);
   void switch_over(NodeIndex primary);
@@ -78,6 +79,7 @@ class RegionsRun {
   void restart_with_empty_file(NodeIndex node);
   void promote_empty_copies(NodeIndex primary);
   void promote_after_unlogged_move(NodeIndex primary);
+  void promote_after_missed_move(NodeIndex primary);
   void replace_server(NodeIndex node);
   void forget_promoted_region(NodeIndex primary);
   void rebuild_lost_region(NodeIndex primary);
@@ -87,13 +89,13 @@ class RegionsRun {
   void switch_over_before_formation();
   void undo_switchover(NodeIndex primary);
   void move_home_to_small_servers(NodeIndex primary);
+  // Replication still works.
+  void block_bus(const std::vector<NodeIndex>& senders, const std::vector<NodeIndex>& receivers);
   void promote_while_bus_is_blocked(NodeIndex primary);
   void promote_past_stuck_script(NodeIndex primary);
 
   // third_region.cpp
   void set_region(const std::vector<NodeIndex>& nodes, const char* name);
-  // Replication still works.
-  void block_bus(const std::vector<NodeIndex>& senders, const std::vector<NodeIndex>& receivers);
   std::array<std::vector<NodeIndex>, 2> split_off_third_region(NodeIndex primary);
   bool promote_both(std::array<std::vector<NodeIndex>, 2>& regions, Region lost);
   void promote_two_regions(NodeIndex primary);
