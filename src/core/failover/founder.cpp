@@ -8,6 +8,20 @@
 
 namespace vswim::core {
 
+namespace {
+
+// The keys of superseded slots would reappear if such a slot ever moved back. Marked as lost, they are deleted by any primary.
+contract::Batch first_slot_entries(const LocalNode& local, const Founding& founding) {
+  const SlotSet superseded = VSWIM_RULE(region_leftover_keys) ? founding.superseded : SlotSet{};
+  const auto lead = claim_lead(local, founding);
+  return slot_batch(local, founding.slots | superseded, [&](Slot slot, const SlotEntry& entry) {
+    return founding.slots[slot] ? claimed(local, slot, entry, lead, founding.lowest_claim)
+                                : lost(entry, local.owner_of(slot).value_or(founding.of));
+  });
+}
+
+}  // namespace
+
 void Founder::found(bool by_user, const std::optional<PromotionRequest>& promotion) {
   // If the winner has died before this node could join it, the founding of this node's shard still knows the slots.
   const auto* yielded = by_user ? yielded_founding(local_) : nullptr;
@@ -29,6 +43,9 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
   const auto since_ms = local_.unix_ms(std::min(now_, uses_.kinship.leaseless_since()));
   const bool was_primary = view_.primary_of(old) == local_.self();
   const auto ordered_ms = promotion ? promotion->unix_ms : static_cast<std::uint64_t>(local_.unix_ms(now_));
+  // The keys that have arrived in a migration key by key exist nowhere else.
+  const SlotSet being_imported =
+      log_.slots().where([](const SlotEntry& one) { return one.state == SlotState::importing; });
   const Founding founding{old,
                           engine_.offset,
                           since_ms,
@@ -39,7 +56,7 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
                           is_enabled,
                           next_attempt(local_, old),
                           by_user ? lowest_claim(local_, old, ordered_ms) : 0,
-                          settings_.region.empty() ? SlotSet{} : partly_imported_slots(local_)};
+                          promotion ? promotion->superseded & ~being_imported : SlotSet{}};
   has_founded_ = has_resumed_ = true;
   if (by_user)
     operations_.save_gossip({local_.gossip_write(intent_key(local_.self()), founding_text(founding))});
@@ -112,7 +129,7 @@ void Founder::name_first_primary() {
     }
     if (founding->by_user && is_outranked(local_, *founding) && VSWIM_RULE(takeover_concurrent))
       return uses_.restart.delay_proposals(Restart::retry_delay);
-    inherited = claim_batch(local_, founding->slots, claim_lead(local_, *founding), founding->lowest_claim);
+    inherited = first_slot_entries(local_, *founding);
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
     std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
     // After a restart this server may have less than when it was chosen, so it does not count as elected.
@@ -143,7 +160,6 @@ std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) con
 }
 
 void Founder::on_facts(const NodeId& from, const status::Facts& facts) {
-  leftovers_.on_facts(from, facts);
   if (view_.member(from)->shard != uses_.kinship.winner()) return;
   // A shard without a quorum cannot admit this node.
   if (facts.lease_ms == 0 && VSWIM_RULE(takeover_winner_has_quorum)) return;

@@ -7,7 +7,6 @@
 
 #include "core/data/discarded_writes.hpp"
 #include "core/failover/kinship.hpp"
-#include "core/failover/leftover_keys.hpp"
 #include "core/failover/restart.hpp"
 #include "core/policy/policy.hpp"
 #include "core/services/relocation.hpp"
@@ -25,14 +24,12 @@ class Founder : Component {
     Restart& restart;
     const Kinship& kinship;
   };
-  Founder(Services& services, Uses uses)
-      : Component(services), uses_(uses), leftovers_(services, uses.discarded) {}
+  Founder(Services& services, Uses uses) : Component(services), uses_(uses) {}
 
   // Without a `promotion`, the new shard gets the slots that this node knows the old one to have.
   void found(bool by_user, const std::optional<PromotionRequest>& promotion = {});
   void name_first_primary();  // of a new shard, whether it replaces another or not
   void join_winner();
-  void tick() { leftovers_.tick(); }
   void on_facts(const NodeId& from, const status::Facts& facts);
 
  private:
@@ -43,7 +40,6 @@ class Founder : Component {
   bool has_just_answered(const ShardId& shard);
 
   Uses uses_;
-  LeftoverKeys leftovers_;
   bool has_founded_ = false;  // by this process
   bool has_resumed_ = false;
   ShardId heard_from_;

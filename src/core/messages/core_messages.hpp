@@ -154,6 +154,7 @@ struct PromotionRequest {  // SWIM.REGION PROMOTE asks a replica for a takeover 
   // The replica was chosen for this copy, which it may have lost in a restart since then.
   bool has_keys = false;
   DataVersion version{};
+  SlotSet superseded{};  // The copy may have outdated keys in these slots.
 };
 using CoreMessage =
     std::variant<OffsetQuestion, OffsetAnswer, RestartNotice, RestartAnswer, ClaimQuestion, ClaimAnswer,

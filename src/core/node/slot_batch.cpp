@@ -18,13 +18,16 @@ contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const
   return batch;
 }
 
-contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots, std::uint32_t lead,
-                            ClaimNumber lowest) {
-  return slot_batch(local, slots, [&](Slot slot, const SlotEntry& entry) {
-    if (state_owns(entry.state)) return entry;
-    const ClaimNumber above_known = next_claim(std::max(local.claim_seen(slot), entry.claim) + lead);
-    return SlotEntry{SlotState::active, std::max(above_known, lowest), {}};
-  });
+SlotEntry claimed(const LocalNode& local, Slot slot, const SlotEntry& entry, std::uint32_t lead,
+                  ClaimNumber lowest) {
+  if (state_owns(entry.state)) return entry;
+  const ClaimNumber above_known = next_claim(std::max(local.claim_seen(slot), entry.claim) + lead);
+  return {SlotState::active, std::max(above_known, lowest), {}};
+}
+
+contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots) {
+  return slot_batch(local, slots,
+                    [&](Slot slot, const SlotEntry& entry) { return claimed(local, slot, entry); });
 }
 
 SlotSet slots_where(const LocalNode& local, const SlotSet& among,

@@ -9,9 +9,10 @@ using EntryChange = std::function<SlotEntry(Slot, const SlotEntry&)>;
 
 // The batch is empty if the change has no effect.
 contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const EntryChange& change);
-// Makes the slots this shard's, with claims above all that it has seen. `lead` and `lowest` raise them further.
-contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots, std::uint32_t lead = 0,
-                            ClaimNumber lowest = 0);
+// The entry that makes a slot this shard's, with a claim above all that it has seen. `lead` and `lowest` raise the claim further.
+SlotEntry claimed(const LocalNode& local, Slot slot, const SlotEntry& entry, std::uint32_t lead = 0,
+                  ClaimNumber lowest = 0);
+contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots);
 SlotSet slots_where(const LocalNode& local, const SlotSet& among,
                     const std::function<bool(const SlotEntry&)>& is);
 SlotSet with_keys(const LocalNode& local, SlotSet slots);  // those among them that hold any here

@@ -24,9 +24,6 @@ SlotEntry after(const LocalNode& local, const SlotJob& job, Slot slot, SlotEntry
   if (!job.change || job.change->slot != slot || !may_change(*job.change, entry)) return entry;
   const auto& to = job.change->to;
   if (to.state == SlotState::none) return given_up(entry);
-  // The claim keeps the slot's entry in the log if the import is abandoned, so that its keys are not taken for leftovers.
-  if (to.state == SlotState::importing && VSWIM_RULE(region_imported_keys))
-    entry.claim = std::max<ClaimNumber>(entry.claim, 1);
   return {to.state, state_owns(to.state) && !state_owns(entry.state) ? claim(to.claim) : entry.claim,
           to.peer};
 }
@@ -164,15 +161,16 @@ void SlotJobs::step() {
   }
 }
 
-// A primary may load keys of slots that moved away after its file was written. The other shard's file may be as old.
+// A primary may load keys of slots that moved away after its file was written, or be promoted with a copy that is older than a move.
+// The other shard's data may be as old, so this is reported once for each shard that the server belongs to.
 void SlotJobs::drop_lost_keys() {
-  has_checked_files_ |= engine_.link_up;  // Its primary has seen to that.
+  if (engine_.link_up) checked_in_ = local_.shard();  // Its primary has seen to that.
   if (!local_.primary_here || !VSWIM_RULE(lost_keys)) return;
   const auto lost = with_keys(local_, log_.slots().where(is_lost));
-  if (!std::exchange(has_checked_files_, true) && lost.any()) {
+  if (std::exchange(checked_in_, local_.shard()) != local_.shard() && lost.any()) {
     discarded_.report_keys(lost, count_keys(local_, lost),
                            local_.owner_of(slot_list(lost).front()).value_or(local_.shard()),
-                           "they were loaded from a file that is older than the move of these slots");
+                           "its data was older than the move of these slots");
   }
   drop_slots(local_, out_, lost);
 }

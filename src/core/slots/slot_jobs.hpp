@@ -65,7 +65,7 @@ class SlotJobs : Component {
   std::deque<SlotJob> queue_;
   Ticket write_;
   std::size_t written_ = 0;  // how many jobs that write is for
-  bool has_checked_files_ = false;
+  ShardId checked_in_;       // The keys were last checked for lost slots in this shard.
 };
 
 }  // namespace vswim::core

@@ -42,6 +42,7 @@ struct Shard {
   std::vector<std::string> replaced_servers;
   std::optional<Event> failover;  // the last one
   std::optional<Event> dropped;   // the last writes that a server lost when it gave way to this shard
+  SlotSet taken_over{};  // It got these slots by a takeover, so it may lack keys that were written before.
 
   const Node* primary() const { return has_primary ? &nodes.front() : nullptr; }
   // The successor that this shard waits for, although none of its servers is alive.

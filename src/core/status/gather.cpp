@@ -126,6 +126,16 @@ void add_shared_facts(const Components& c, Facts& facts) {
   facts.ignores_managed_users = c.local.settings.ignores_managed_users;
 }
 
+SlotSet slots_with_hidden_keys(const LocalNode& local) {
+  SlotSet of_others;
+  for (const auto& [shard, slots] : local.slots_by_shard()) {
+    if (shard != local.shard()) of_others |= slots;
+  }
+  // The keys of a lost slot are about to be deleted.
+  const auto is_unused = [](const SlotEntry& one) { return one.state == SlotState::none && !is_lost(one); };
+  return with_keys(local, of_others & local.log.slots().where(is_unused));
+}
+
 void add_region_facts(const Components& c, Facts& facts) {
   const auto age = c.copy_age.age();
   if (age) facts.age_ms = static_cast<std::uint64_t>(age->ms()) + 1;
@@ -142,6 +152,8 @@ void add_region_facts(const Components& c, Facts& facts) {
   facts.arriving_slots |= active & ~facts.complete_slots;
   if (const auto* yielded = yielded_founding(c.local)) facts.complete_slots = yielded->slots;
   if (!c.local.primary_here) facts.occupied_slots = with_keys(c.local, ~facts.complete_slots);
+  if (c.local.primary_here && VSWIM_RULE(region_hidden_keys))
+    facts.hidden_slots = slots_with_hidden_keys(c.local);
   facts.unchanged_ms =
       static_cast<std::uint64_t>((c.local.clock.now - c.local.engine.offset_changed_at).ms());
   facts.would_evict = c.local.engine.report.would_evict && VSWIM_RULE(region_memory_of_plan);
@@ -349,6 +361,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     shard.slots = slots[id];
     shard.successor = successor_of(c.local, id);
     shard.is_replaced = replaced.contains(id);
+    if (const auto* founding = c.local.lineage.founding(id)) shard.taken_over = founding->slots;
     const auto primary = c.local.view.primary_of(id);
     shard.has_primary = primary.has_value();
     for (const auto& member : members)

@@ -80,8 +80,10 @@ std::optional<Advice> advice_on_missing_copy(const Cluster& cluster, const Shard
         problem + "neither its home region " + shard.home + " nor its copy in " + copy->region + " answers",
         wait + ", start " + copy->address +
             " again, and then run: " + at(*copy, "SWIM.REGION PROMOTE FROM " + shard.home)};
-  if (std::ranges::any_of(shard.nodes, [](const Node& node) { return node.is_remote && !node.facts; }))
-    return std::nullopt;
+  const auto may_have_copy = [](const Node& node) {
+    return node.is_remote && (!node.facts || node.facts->loading);
+  };
+  if (std::ranges::any_of(shard.nodes, may_have_copy)) return std::nullopt;
   const Node* survivor = best_survivor(shard, true);
   const Node& lost = shard.nodes.front();
   return Advice{
@@ -145,9 +147,21 @@ void warn_of_open_slots(const Cluster& cluster, const Shard& shard, std::vector<
         ", which was importing them from a shard that has been lost. Once the lost servers have returned or "
         "been forgotten, valkey-cli --cluster fix " +
         shard.primary()->address +
-        " brings the keys of each slot together and closes it. To close a slot without the imported keys, "
-        "run " +
-        at(*shard.primary(), "CLUSTER SETSLOT <slot> STABLE"));
+        " brings the keys of each slot together and closes it. That also brings back imported keys that "
+        "clients have deleted since. To close a slot without the imported keys, run CLUSTER SETSLOT <slot> "
+        "STABLE there, and then " +
+        at(*shard.primary(), "CLUSTER FLUSHSLOT <slot>"));
+}
+
+void warn_of_hidden_keys(const Shard& shard, std::vector<std::string>& warnings) {
+  if (!is_serving(shard) || shard.primary()->facts->hidden_slots.none()) return;
+  const Node& primary = *shard.primary();
+  warnings.push_back(primary.address + " has keys in slots " + slots_shown(primary.facts->hidden_slots) +
+                     ", which belong to another shard, so clients cannot read them. Merge or delete them "
+                     "before you reshard, because resharding could bring back deleted keys. To merge them "
+                     "with the keys of the other shard, run valkey-cli --cluster fix " +
+                     primary.address + " --cluster-search-multiple-owners. To delete them, run " +
+                     at(primary, "CLUSTER FLUSHSLOT <slot>"));
 }
 
 void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
@@ -287,6 +301,7 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);
     warn_of_open_slots(cluster, shard, warnings);
+    warn_of_hidden_keys(shard, warnings);
     const auto unfit = std::ranges::find_if(
         shard.nodes, [](const Node& node) { return node.is_remote && !problem_as_primary(node).empty(); });
     if (unfit != shard.nodes.end())

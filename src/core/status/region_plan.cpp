@@ -72,17 +72,43 @@ SlotSet occupied_once(const Copies& copies) {
   return once & ~twice;
 }
 
+// Returns the slots in which the copy has keys, or that its log mentions.
+SlotSet slots_in_use(const Facts& facts) {
+  return facts.complete_slots | facts.leaving_slots | facts.arriving_slots | facts.occupied_slots;
+}
+
+SlotSet in_use_by_others(const Copies& copies, const Shard* own) {
+  SlotSet slots;
+  for (const auto& [shard, facts] : copies) {
+    if (shard != own) slots |= slots_in_use(*facts);
+  }
+  return slots;
+}
+
+// Returns the slots of which a surviving shard certainly has newer data than any promoted copy.
+SlotSet superseded_slots(const Cluster& cluster) {
+  SlotSet slots;
+  for (const auto& shard : cluster.shards) {
+    if (!can_hand_over(shard) || shard.successor) continue;
+    const SlotSet in_doubt = VSWIM_RULE(region_leftover_may_be_newer) ? shard.taken_over : SlotSet{};
+    slots |= shard.primary()->facts->complete_slots & ~in_doubt;
+  }
+  return slots;
+}
+
 // The copies are from different moments, so two of them may have a slot that was moving, or none. Each slot goes to the shard with
 // the best evidence, and among those to the most recent copy. A shard that continues as it is keeps the slots that it has.
 void assign_slots(const Cluster& cluster, Copies copies, RegionPlan& plan) {
-  SlotSet left = SlotSet().set(), leaving_others, moving;
+  SlotSet left = SlotSet().set(), leaving_others, hidden_elsewhere, moving;
   std::size_t shards = 0;
   for (const auto& shard : cluster.shards) {
     shards += shard.nodes.front().arbiter ? 0 : 1;
     if (std::ranges::any_of(copies, [&](const auto& copy) { return copy.first == &shard; })) continue;
     const Facts* known = is_serving(shard) && !shard.home.empty() ? &*shard.primary()->facts : nullptr;
     left &= ~(known != nullptr ? known->complete_slots : shard.slots);
-    if (known != nullptr) leaving_others |= known->leaving_slots;
+    if (known == nullptr) continue;
+    leaving_others |= known->leaving_slots;
+    hidden_elsewhere |= known->hidden_slots;
   }
   std::ranges::stable_sort(copies, {}, [](const auto& copy) {
     return copy.second->age_ms == 0 ? UINT64_MAX : copy.second->age_ms;
@@ -92,7 +118,15 @@ void assign_slots(const Cluster& cluster, Copies copies, RegionPlan& plan) {
     assigned[shard->id] |= slots & left;
     if (VSWIM_RULE(region_promoted_slots)) left &= ~slots;
   };
+  // A copy of unknown age may have restarted, and then cannot read its log. It keeps a slot if gossip and its keys agree.
+  for (const auto& [shard, facts] : copies) {
+    if (facts->age_ms != 0 || !VSWIM_RULE(region_restarted_owner)) continue;
+    const SlotSet owned = left & shard->slots & facts->occupied_slots;
+    moving |= owned & in_use_by_others(copies, shard);
+    assign(shard, owned);
+  }
   for (const auto& [shard, facts] : copies) assign(shard, facts->complete_slots);
+  moving |= left & hidden_elsewhere;
   for (const auto& [shard, facts] : copies) moving |= left & (facts->leaving_slots | facts->arriving_slots);
   left &= ~leaving_others;
   // Replication may have moved the keys of a slot after the shard logs were cut off.
@@ -274,11 +308,18 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
   if (move.may_take_over) group_around_lost_successors(cluster, move);
   RegionPlan plan;
   Copies copies;
+  // These shards stay as they are, but cannot say which slots they have.
+  std::vector<std::string> unverified;
+  const SlotSet superseded = superseded_slots(cluster);
   for (const auto& shard : cluster.shards) {
     if (move.may_take_over && awaits_silent_successor(cluster, shard))
       plan.obstacles.push_back("the server that was promoted in place of " + shard.nodes.front().address +
                                " does not answer, so try again in 10 s");
-    if (!has_slots(shard) || shard.is_replaced || !is_to_move(cluster, shard, move)) continue;
+    if (!has_slots(shard) || shard.is_replaced) continue;
+    if (!is_to_move(cluster, shard, move)) {
+      if (!is_serving(shard)) unverified.push_back(shard_name(cluster, shard));
+      continue;
+    }
     const bool takes_over = move.may_take_over && !can_hand_over(shard);
     const Node* successor = takes_over             ? best_copy(shard, move.to)
                             : can_hand_over(shard) ? planned_successor(shard, move)
@@ -298,7 +339,8 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
                             {},
                             about_shard(describe_move(shard, *successor, takes_over)),
                             facts.keys > 0,
-                            facts.version});
+                            facts.version,
+                            superseded & slots_in_use(facts)});
     if (facts.would_evict) plan.losses.push_back(about_shard(problem_as_primary(*successor)));
     if (!takes_over) continue;
     for (const auto& loss : avoidable_losses(shard, *successor, move))
@@ -308,6 +350,13 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
         plan.age_ms && facts.age_ms != 0 ? std::optional(std::max(*plan.age_ms, facts.age_ms)) : std::nullopt;
   }
   plan.takes_over = !copies.empty();
+  if (plan.takes_over && VSWIM_RULE(region_silent_owner)) {
+    for (const auto& name : unverified)
+      plan.losses.push_back(
+          name +
+          " has no primary that answers and serves (start it, or try again when it serves), so the promotion "
+          "may take back slots that have recently moved there, and discard their newer keys");
+  }
   assign_slots(cluster, std::move(copies), plan);
   return plan;
 }

@@ -19,12 +19,14 @@ struct HomeChange {
   std::string description;
   bool has_keys = false;  // These two describe the copy of the successor.
   DataVersion version{};
+  SlotSet
+      superseded{};  // The successor deletes its keys in these slots, because surviving shards serve them.
 };
 
 struct RegionPlan {
   std::vector<HomeChange> changes;
   std::vector<std::string> obstacles;  // one for each shard that cannot move
-  std::vector<std::string> losses;     // one for each change that loses more than the last moments
+  std::vector<std::string> losses;     // what may be lost beyond the last moments
   bool takes_over = false;
   std::optional<std::uint64_t> age_ms = 0;  // of the oldest copy that takes over, if all are known
   SlotSet moving_slots;                     // Their keys may be missing, whatever their age.

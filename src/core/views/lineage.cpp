@@ -26,7 +26,7 @@ constexpr std::tuple fields{Field{"of", &Founding::of, id<ShardId>, Rule::requir
                             Field{"enabled", &Founding::is_enabled, flag()},
                             Field{"attempt", &Founding::attempt, number(UINT16_MAX), Rule::lenient},
                             Field{"claim", &Founding::lowest_claim, number(claim_max), Rule::lenient},
-                            Field{"imported", &Founding::imported, slot_list, Rule::lenient}};
+                            Field{"superseded", &Founding::superseded, slot_list, Rule::lenient}};
 }  // namespace founding_record
 
 }  // namespace

@@ -1,7 +1,7 @@
 // Shards that were founded in place of others, as gossip tells it, and how any two of them are related. Pure.
 //
 //   global   takeover:<new shard>   of=<old shard> offset=<number> since=<Unix ms> primary=<0|1> user=<0|1> [version=<text>]
-//                                   [slots=<ranges>] [enabled=1] [attempt=<number>] [claim=<number>] [imported=<ranges>]
+//                                   [slots=<ranges>] [enabled=1] [attempt=<number>] [claim=<number>] [superseded=<ranges>]
 //
 // One that a server founded by itself (swim.serve-without-majority) is a substitute. Substitutes form a tree under the shard
 // that was there first; one that a user founded is in no tree, since it always wins.
@@ -33,11 +33,7 @@ struct Founding {
   std::uint32_t attempt =
       0;  // It is above that of each earlier takeover of the same shard that the founder knew of.
   std::uint64_t lowest_claim = 0;  // With regions, this orders takeovers that do not know of each other.
-  SlotSet imported{};              // With regions, the old shard was importing these key by key.
-
-  bool has_region() const {
-    return lowest_claim != 0;
-  }  // A user founded it on a server that had swim.region.
+  SlotSet superseded{};            // Other shards have newer data of these slots.
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 

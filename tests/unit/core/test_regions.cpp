@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <catch2/catch_test_macros.hpp>
 #include <catch2/generators/catch_generators.hpp>
+#include <utility>
 
 #include "base/rng.hpp"
 #include "core/placement/replica_places.hpp"
@@ -70,6 +71,13 @@ TEST_CASE("a promotion gives a slot that was moving to exactly one shard") {
     lost.copy(0).occupied_slots.set(0);
     CHECK(lost.owner_of_first_slot() == 0);
   }
+  SECTION("its owner by gossip, if that has restarted with keys in it") {
+    lost.copy(0).age_ms = 0;
+    lost.copy(0).occupied_slots = std::exchange(lost.copy(0).complete_slots, {});
+    (lost.copy(1).*GENERATE(&Facts::arriving_slots, &Facts::complete_slots)).set(0);
+    CHECK(lost.owner_of_first_slot() == 0);
+    CHECK(lost.plan().moving_slots == SlotSet(1));
+  }
   SECTION("its owner by gossip, if neither copy has it") {
     lost.copy(0).complete_slots.reset(0);
     CHECK(lost.owner_of_first_slot() == 0);
@@ -97,6 +105,22 @@ TEST_CASE("a complete shard gets another replica if its home cannot confirm writ
   CHECK(plan_replicas(picture, 1, 1).empty());
   picture.confirming_replicas = 1;
   CHECK(plan_replicas(picture, 1, 1).size() == 1);
+}
+
+TEST_CASE("a complete shard gets another replica in a region that could not confirm writes as its home") {
+  const auto server = [](std::uint8_t id, const char* region) {
+    return PlacedServer{.id = NodeId{{id}}, .shard = {}, .region = region};
+  };
+  Picture picture;
+  picture.shards = {
+      {.shard = ShardId{{1}}, .members = {server(1, "east"), server(2, "west")}, .home = "east"}};
+  picture.free = {server(3, "east"), server(4, "west"), server(5, "west")};
+  std::map<NodeId, ShardId> plan;
+  add_remote_replicas(picture, plan);
+  CHECK(plan.empty());
+  picture.confirming_replicas = 1;
+  add_remote_replicas(picture, plan);
+  CHECK(plan == std::map<NodeId, ShardId>{{NodeId{{4}}, ShardId{{1}}}});
 }
 
 TEST_CASE("every shard of a new cluster can confirm writes if the sizes of the regions allow that") {
