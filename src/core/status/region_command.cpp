@@ -1,5 +1,7 @@
 #include "core/status/region_command.hpp"
 
+#include <span>
+
 #include "base/joined.hpp"
 #include "base/mutation.hpp"
 #include "base/text.hpp"

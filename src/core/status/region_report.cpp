@@ -1,5 +1,7 @@
 #include "core/status/region_report.hpp"
 
+#include <algorithm>
+
 #include "core/protocol/json.hpp"
 #include "core/slots/slot_tags.hpp"
 #include "core/status/advice.hpp"

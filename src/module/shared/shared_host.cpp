@@ -1,5 +1,6 @@
 #include "module/shared/shared_host.hpp"
 
+#include <algorithm>
 #include <chrono>
 
 #include "core/messages/shared_messages.hpp"
