@@ -147,6 +147,20 @@ def test_stream_groups_change_while_they_move():
         say(f"{acknowledged} acknowledged on the way")
 
 
+@pytest.mark.module_only("native cluster mode has no confirmed writes")
+def test_a_server_that_could_not_confirm_writes_gets_no_slots():
+    with Cluster(3, config={"swim.min-sync-replicas": 1}).start() as cluster:
+        source, replica, target = cluster
+        for server in (replica, target):
+            source.call("CLUSTER", "MEET", server.host, server.port)
+        wait_until(lambda: replica.call("CLUSTER", "REPLICATE", source.id()), "the source has a replica")
+        wait_until(lambda: source.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383), "the source has the slots")
+        wait_until(lambda: source.call("SET", tag_of(0), "value"), "a confirmed write")
+        name = wait_until(lambda: migrate(source, target, (0, 0)), "the migration begins")
+        check("has no replica" in wait_ended(source, name, "failed")["message"], "the reason is missing")
+        equal(source.call("SET", tag_of(0), "value"), "OK", "a write after the refusal")
+
+
 @pytest.mark.module_only("8.0 has no MIGRATESLOTS")
 def test_clients_wait_and_are_sent_on():
     """Who writes, waits in BLPOP or has queued a MULTI while its slot moves: nothing is half done, each is redirected."""

@@ -145,6 +145,8 @@ void Imports::step(bool ends_inherited) {
 // Returns nothing if the offer can be accepted, and an empty text if it can be when it is repeated.
 std::optional<std::string> Imports::why_refused(const MigrationOffer& offer) const {
   if (local_.is_stopping()) return "that server is about to end";
+  if (settings_.confirming_replicas > 0 && local_.only_member() && !log_.slots().owns_any())
+    return "that server has no replica, so swim.min-sync-replicas would make it refuse all writes";
   if (std::ranges::find(table_.mode, SlotMode::importing) != table_.mode.end())
     return "Slots are being manually imported";
   const auto used =
