@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/mutation.hpp"
 #include "base/overloaded.hpp"
 #include "base/text.hpp"
 #include "core/routing/endpoints.hpp"
@@ -148,7 +149,8 @@ void Knowledge::count_votes(Picture& picture) const {
   const auto votes = [&](const NodeId& id) {
     if (seat_) return std::ranges::count(seat_->voters, id) > 0;
     const auto* info = view_.info(id);
-    return primary == nullptr || info == nullptr || !core::regions_differ(primary->region, info->region);
+    return primary == nullptr || info == nullptr || !core::regions_differ(primary->region, info->region) ||
+           !VSWIM_UNIT_RULE(region_arbiter_votes);
   };
   std::size_t voters = 0, alive = 0, beside_primary = 0;
   for (const auto& [id, member] : view_.members()) {

@@ -28,6 +28,33 @@ provider::Settings provider_settings(const NodeConfig& config) {
 }
 }  // namespace
 
+core::Settings core_settings(const NodeConfig& config) {
+  core::Settings settings;
+  settings.port = config.client_port;
+  settings.bus_port = config.bus.port;
+  settings.lease_ttl = config.lease_ttl;
+  settings.replica_no_failover = config.replica_no_failover;
+  settings.serve_without_majority = config.serve_without_majority;
+  settings.advises_witnesses = config.advises_witnesses;
+  settings.slots = config.slots;
+  settings.takes_wishes =
+      !config.slots || config.shards != 0;  // A set gives its data only to servers that say so.
+  settings.has_secret = config.shares_configuration;
+  settings.follow = config.follow;
+  settings.region = config.region;
+  settings.require_full_coverage = config.region.empty();
+  settings.knows_regions = !config.region.empty();
+  settings.replica_max_age = config.replica_max_age;
+  settings.shards = config.shards;
+  settings.replicas = config.replicas;
+  settings.confirming_replicas = config.confirming_replicas;
+  settings.drain = config.drain;
+  settings.rebalance = config.rebalance;
+  settings.repl_ping_period = seconds(1);
+  settings.server_version = "9.1.2";
+  return settings;
+}
+
 Node::Node(const NodeConfig& config, const Surroundings& surroundings, Rng rng)
     : config_(config),
       around_(surroundings),

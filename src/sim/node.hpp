@@ -52,7 +52,10 @@ struct NodeConfig {
   std::vector<core::ServerAddress> follow;
   std::string region;
   Duration replica_max_age;
+  std::uint64_t confirming_replicas = 0;  // Placement provides for this many.
 };
+
+core::Settings core_settings(const NodeConfig& config);
 
 struct Traps {                               // faults that wait for their moment
   std::uint32_t pause_before_shown_ppm = 0;  // the main thread stops when a committed revision waits for it

@@ -16,32 +16,6 @@ constexpr std::uint64_t own_tickets = 1ULL << 62;  // Core numbers its own from 
 constexpr Duration report_interval = seconds(1);
 constexpr Duration save_interval = seconds(5);
 
-core::Settings core_settings(const NodeConfig& config) {
-  core::Settings settings;
-  settings.port = config.client_port;
-  settings.bus_port = config.bus.port;
-  settings.lease_ttl = config.lease_ttl;
-  settings.replica_no_failover = config.replica_no_failover;
-  settings.serve_without_majority = config.serve_without_majority;
-  settings.advises_witnesses = config.advises_witnesses;
-  settings.slots = config.slots;
-  settings.takes_wishes =
-      !config.slots || config.shards != 0;  // A set gives its data only to servers that say so.
-  settings.has_secret = config.shares_configuration;
-  settings.follow = config.follow;
-  settings.region = config.region;
-  settings.require_full_coverage = config.region.empty();
-  settings.knows_regions = !config.region.empty();
-  settings.replica_max_age = config.replica_max_age;
-  settings.shards = config.shards;
-  settings.replicas = config.replicas;
-  settings.drain = config.drain;
-  settings.rebalance = config.rebalance;
-  settings.repl_ping_period = seconds(1);
-  settings.server_version = "9.1.2";
-  return settings;
-}
-
 bool changed(const core::EngineReport& a, const core::EngineReport& b) {
   return a.is_replica != b.is_replica || a.link_up != b.link_up || a.sync_in_progress != b.sync_in_progress ||
          a.loading != b.loading || a.history != b.history || a.replicas != b.replicas ||

@@ -141,7 +141,8 @@ std::map<NodeId, ShardId> places_of_free_servers(const LocalNode& local) {
                                 [&](const NodeId& node) { return is_leaving_home(node, shard); });
   });
   if (local.settings.replicas > 0 && VSWIM_RULE(region_home_replica)) add_home_replicas(picture, plan);
-  if (local.settings.replicas > 0 && !local.settings.rebalance) add_remote_replicas(picture, plan);
+  if (local.settings.replicas > 0 && !local.settings.rebalance && VSWIM_RULE(region_remote_replica))
+    add_remote_replicas(picture, plan);
   return plan;
 }
 

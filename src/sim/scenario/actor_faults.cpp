@@ -233,7 +233,9 @@ void Actor::drain(const Words& words) {
 void Actor::place_servers(const Words& words) {
   if (words.size() != 2) puzzled(words);
   for (NodeIndex index = 0; index < cluster_.size(); ++index) {
-    cluster_.node(index).config().shards = 1;
+    auto& config = cluster_.node(index).config();
+    config.shards = 1;
+    config.confirming_replicas = config.confirms ? 1 : 0;
     cluster_.node(index).reconfigure();
   }
 }
