@@ -55,7 +55,7 @@ void Turns::tick() {
   parts.epoch.resolve_ties();
   parts.changes.election.advise_rank();
   parts.slot_jobs.drop_lost_keys();
-  tick_all(parts.role, parts.replica_migration, parts.draining, parts.emptied_shard);
+  tick_all(parts.leftovers, parts.role, parts.replica_migration, parts.draining, parts.emptied_shard);
   if (parts.changes.may_move()) parts.relocation.return_home();
   tick_all(parts.changes.forgotten, parts.witness_advice, parts.policy, parts.formation, parts.shared);
 }

@@ -17,6 +17,11 @@ def move(server, *words):
     return wait_until(accepted, f"SWIM.REGION {' '.join(words)}", LIMIT_S, every_s=0.2)
 
 
+def stop_replicating(replica):
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    replica.call("CLIENT", "KILL", "TYPE", "MASTER")
+
+
 def check_refusal(server, words, reason):
     def is_refused():
         reply = ask_patiently(server, "SWIM.REGION", *words)

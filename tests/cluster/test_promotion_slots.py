@@ -2,17 +2,13 @@
 """What SWIM.REGION PROMOTE does with slots that were moving, or whose move a remote replica has missed."""
 import pytest
 
+from expect import check_error
 from harness import check, equal, main, wait_until
-from region_commands import PROMOTE, check_refusal, move, wait_for_status
+from region_commands import PROMOTE, check_refusal, move, stop_replicating, wait_for_status
 from resp import SLOTS, tag_of
 from two_regions import LIMIT_S, TwoRegions, address_text
 
 pytestmark = [pytest.mark.namespaces, pytest.mark.module_only("native cluster mode has no regions")]
-
-
-def stop_replicating(replica):
-    replica.call("CONFIG", "SET", "masterauth", "wrong")
-    replica.call("CLIENT", "KILL", "TYPE", "MASTER")
 
 
 def move_first_slot(source, target):
@@ -20,38 +16,57 @@ def move_first_slot(source, target):
     wait_until(lambda: target.call("GET", tag_of(0)), "the slot has moved", LIMIT_S)
 
 
-def test_the_status_says_how_to_close_a_slot_that_was_moving_to_a_lost_region():
-    with TwoRegions(1, 2) as cluster:
-        lost, source, copy = cluster
-        cluster.assemble([source], [lost, copy]).wait_homes(cluster.east, cluster.west)
-        lost.call("CLUSTER", "SETSLOT", 0, "IMPORTING", source.id())
-        source.call("CLUSTER", "SETSLOT", 0, "MIGRATING", lost.id())
-        lost.lose()
-        move(source, *PROMOTE)
-        wait_for_status(source, "slots 0 accept no new keys", f"{source.port} CLUSTER SETSLOT <slot> STABLE")
-        source.call("CLUSTER", "SETSLOT", 0, "STABLE")
-        equal(wait_until(lambda: source.call("SET", tag_of(0), "value"), "a write"), "OK", "the reply")
+def move_keys(source, target, slot, keys):
+    """Begins a key-by-key migration, and moves only the given keys."""
+    wait_until(lambda: target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id()), "the import begins")
+    source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
+    source.call("MIGRATE", target.host, target.port, "", 0, 10_000, "KEYS", *keys)
 
 
-def test_the_status_says_how_to_get_back_the_keys_that_were_arriving_from_a_lost_region():
-    with TwoRegions(1, 2) as cluster:
-        lost, target, copy = cluster
-        cluster.assemble([lost, copy], [target]).wait_homes(cluster.east, cluster.west)
-        key, lost_id = tag_of(0), lost.id()
-        wait_until(lambda: lost.call("SET", key, "value"), "a write")
-        target.call("CLUSTER", "SETSLOT", 0, "IMPORTING", lost_id)
-        lost.call("CLUSTER", "SETSLOT", 0, "MIGRATING", target.id())
-        lost.call("MIGRATE", target.host, target.port, key, 0, 10_000)
+def write(server, keys, value="old"):
+    for key in keys:
+        wait_until(lambda: server.call("SET", key, value), "a write", LIMIT_S)
+
+
+# The source is the first shard, so it has slots 0 and 1.
+LOST_SIDES = {"source": ([0, 2], [1]), "target": ([1], [0, 2]), "both": ([0, 2], [1, 3])}
+
+
+@pytest.mark.parametrize("lost", LOST_SIDES)
+def test_a_promotion_ends_key_by_key_migrations_and_no_deleted_key_returns(lost):
+    with TwoRegions(2 if lost == "both" else 1, 2, {"cluster-allow-replica-migration": "no"}) as cluster:
+        shards = [[list(cluster)[index] for index in shard] for shard in LOST_SIDES[lost]]
+        cluster.assemble(*shards).wait_homes(*(cluster.east if len(shard) == 2 else cluster.west for shard in shards))
+        source, target = (shard[-1] for shard in shards)
+        _, deleted, rewritten, missing = half_moved = [f"{{{tag_of(0)}}}{number}" for number in range(4)]
+        write(shards[0][0], [*half_moved, tag_of(1)])
+        move_keys(shards[0][0], shards[1][0], 0, half_moved[1:])
+        move_keys(shards[0][0], shards[1][0], 1, [tag_of(1)])
         cluster.wait_replicated()
-        lost.lose()
-        move(target, *PROMOTE)
-        cluster.wait_homes(cluster.west, cluster.west)
-        wait_for_status(target, "slots 0 are still open", f"valkey-cli --cluster fix {address_text(target)}")
-        wait_until(lambda: target.call("CLUSTER", "FORGET", lost_id), "the lost server is forgotten", LIMIT_S)
-        wait_until(lambda: lost_id not in copy.nodes(), "every server has forgotten it", LIMIT_S)
-        said = target.cli("--cluster", "fix", address_text(target)).stdout
-        check("value" in (copy.ask("GET", key), target.ask("GET", key)), f"the key is missing after:\n{said}")
-        check("-<-" not in target.call("CLUSTER", "NODES"), "the slot is still open")
+        lost_ids = [server.id() for server in cluster.east]
+        for server in cluster.east:
+            server.lose()
+        move(source, *PROMOTE)
+        wait_until(lambda: target.call("GET", tag_of(1)) == "old", "the shard with all keys of a slot serves it", LIMIT_S)
+        write(source, [deleted, rewritten], "new")
+        source.call("DEL", deleted)
+        wait_for_status(source, f"{address_text(target)} has keys in slots 0,")
+        for node in lost_ids:
+            wait_until(lambda: source.call("CLUSTER", "FORGET", node), "a lost server is forgotten", LIMIT_S)
+        wait_until(lambda: len(target.nodes()) == 2, "every server has forgotten them", LIMIT_S)
+        source.cli("--cluster", "fix", address_text(source))
+        reshard = ("--cluster", "reshard", address_text(source), "--cluster-from", source.id(), "--cluster-to", target.id(),
+                   "--cluster-slots", 1, "--cluster-yes")
+        check("a promotion has left behind" in source.cli(*reshard).stdout, "the reshard was not refused")
+        equal(source.call("MGET", *half_moved), ["old", None, "new", None], "the keys after a fix and a reshard")
+
+        restore = ("MIGRATE", source.host, source.port, "", 0, 10_000)
+        check_error(target.ask(*restore, "REPLACE", "KEYS", rewritten), "ERR REPLACE would overwrite", "MIGRATE REPLACE")
+        check("BUSYKEY" in str(target.ask(*restore, "KEYS", rewritten, missing)), "the newer key was not reported")
+        target.call("CLUSTER", "FLUSHSLOT", 0)
+        wait_until(lambda: target.call("CLUSTER", "COUNTKEYSINSLOT", 0) == 0, "the leftover keys are gone", LIMIT_S)
+        source.cli(*reshard)
+        equal(target.call("MGET", *half_moved), ["old", None, "new", "old"], "the keys after the restore and the reshard")
 
 
 def test_a_promoted_copy_deletes_the_keys_of_a_slot_that_has_moved_away():
@@ -76,10 +91,8 @@ def test_a_promoted_shard_keeps_the_keys_of_an_abandoned_import():
         cluster.assemble([lost, copy], [source]).wait_homes(cluster.east, cluster.west)
 
         def import_key(target, slot):
-            wait_until(lambda: source.call("SET", tag_of(slot), "value"), "a write")
-            wait_until(lambda: target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id()), "the import begins")
-            source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
-            source.call("MIGRATE", target.host, target.port, tag_of(slot), 0, 10_000)
+            write(source, [tag_of(slot)])
+            move_keys(source, target, slot, [tag_of(slot)])
             source.call("CLUSTER", "SETSLOT", slot, "STABLE")
 
         import_key(lost, SLOTS - 1)
@@ -114,14 +127,13 @@ def test_a_promotion_waits_for_a_shard_that_may_have_received_slots():
         equal(target.call("GET", tag_of(0)), "new", "the key in the slot that has moved")
 
 
-def test_the_only_copy_of_a_moved_slot_survives_two_promotions_and_can_be_merged():
+def test_the_only_copy_of_a_moved_slot_is_served_after_two_promotions():
     with TwoRegions(2, 2, {"appendonly": "yes", "cluster-allow-replica-migration": "no"}) as cluster:
         source, target, source_copy, target_copy = cluster
         cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
         for slot, primary in ((0, source), (SLOTS - 1, target)):
             wait_until(lambda: primary.call("SET", tag_of(slot), "value"), "a write")
         cluster.wait_replicated()
-        lost_ids = [server.id() for server in cluster.east]
         for copy in cluster.west:
             stop_replicating(copy)
         move_first_slot(source, target)
@@ -134,13 +146,7 @@ def test_the_only_copy_of_a_moved_slot_survives_two_promotions_and_can_be_merged
         reply = move(target_copy, *PROMOTE)
         check("Slots 0 may have been moving" in reply, reply)
         cluster.wait_homes(cluster.west, cluster.west)
-        fix = ("--cluster", "fix", address_text(source_copy), "--cluster-search-multiple-owners")
-        wait_for_status(target_copy, "has keys in slots 0,", " ".join(fix))
-        for node in lost_ids:
-            wait_until(lambda: source_copy.call("CLUSTER", "FORGET", node), "a lost server is forgotten", LIMIT_S)
-        wait_until(lambda: len(target_copy.nodes()) == 2, "every server has forgotten them", LIMIT_S)
-        said = source_copy.cli(*fix).stdout
-        check("value" in [copy.ask("GET", tag_of(0)) for copy in cluster.west], f"the key is missing after:\n{said}")
+        wait_until(lambda: source_copy.call("GET", tag_of(0)) == "value", "the only copy is served", LIMIT_S)
 
 
 if __name__ == "__main__":

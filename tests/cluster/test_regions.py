@@ -11,7 +11,7 @@ from backups import TOOL
 from expect import check_error
 from harness import Cluster, check, equal, load_keys, main, missing_keys, settles, wait_until
 from numbered_writes import AgeReader, NumberedWriter
-from region_commands import PROMOTE, check_refusal, move, wait_for_status
+from region_commands import PROMOTE, check_refusal, move, stop_replicating, wait_for_status
 from resp import SLOTS, Client, tag_of
 from sets import DataSet
 from test_follow import follows
@@ -157,8 +157,7 @@ def test_a_switchover_does_not_count_a_replica_without_a_link():
     with TwoRegions(2, 2, CONFIRMED).assemble() as cluster:
         cluster.wait_homes(cluster.east)
         successor, unlinked = cluster.west
-        unlinked.call("CONFIG", "SET", "masterauth", "wrong")
-        unlinked.call("CLIENT", "KILL", "TYPE", "MASTER")
+        stop_replicating(unlinked)
         wait_for_status(successor, "NO LINK")
         check_refusal(successor, ["SWITCHOVER"], "too few replicas in west")
         wait_until(lambda: int(unlinked.replication()["master_link_down_since_seconds"]) > 3, "the link stays down")
@@ -552,8 +551,7 @@ def test_the_only_remote_replica_with_a_link_does_not_move_to_another_shard():
         cluster.assemble([donor, *west], [other])
         broken, current = sorted(west, key=lambda server: server.id())  # The plan chooses the higher id.
         wait_until(lambda: all(follows(server, donor) for server in west), "both replicas are in sync", LIMIT_S)
-        broken.call("CONFIG", "SET", "masterauth", "wrong")
-        broken.call("CLIENT", "KILL", "TYPE", "MASTER")
+        stop_replicating(broken)
         time.sleep(4)  # A replica reports that it has no link after two leases.
         current.call("CONFIG", "SET", "cluster-allow-replica-migration", "yes")
         time.sleep(20)  # A spare replica moves after 15 s.

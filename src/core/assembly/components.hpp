@@ -16,6 +16,7 @@
 #include "core/shared/shared_configuration.hpp"
 #include "core/slots/arriving_keys.hpp"
 #include "core/slots/leaving_keys.hpp"
+#include "core/slots/leftovers.hpp"
 
 namespace vswim::core {
 
@@ -48,6 +49,7 @@ struct Components : Services {
   Disputes disputes{*this, changes.kinship, slot_jobs, lingering, giver, changes.discarded};
   LeavingKeys leaving_keys{*this, changes.confirmer};
   ArrivingKeys arriving_keys{*this, changes.confirmer};
+  Leftovers leftovers{*this};
 
   ReplicaMigration replica_migration{*this, policy, changes};
   Draining draining{*this, changes};

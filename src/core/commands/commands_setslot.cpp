@@ -68,7 +68,8 @@ std::string complaint_about_node(const Components& c, const Arguments& a, Setslo
   if (wanted.what == What::node && mine && *node != c.local.self() && c.local.counts.keys[wanted.slot] != 0)
     return "ERR Can't assign hashslot " + number +
            " to a different node while I still hold keys for this hash slot.";
-  return "";
+  const bool comes_here = wanted.what == What::importing || *node == c.local.self();
+  return comes_here ? refusal_for_leftovers(c.local, wanted.slot) : "";
 }
 
 void submit(Components& c, const Invocation& call, SlotChange change) {

@@ -25,7 +25,7 @@ std::string complaint(const Components& c, const SlotSet& before, Slot slot, boo
     return "ERR Slot " + number + " is already busy";
   if (place.ends) return "ERR Slot " + number + std::string(being_migrated);
   if (before[slot]) return "ERR Slot " + number + " specified multiple times";
-  return "";
+  return removing ? "" : refusal_for_leftovers(c.local, slot);
 }
 
 ParsedSlots parse_list(const Components& c, const Arguments& arguments, bool removing) {

@@ -31,7 +31,8 @@ bool is_from_member(const LocalNode& local, const ServerResponse& response) {
 contract::Batch claim_of(const LocalNode& local, SlotSet slots) {
   for (const Slot slot : slot_list(slots))
     slots[slot] = local.owner_of(slot).value_or(local.shard()) == local.shard();
-  return claim_batch(local, slots);
+  return slot_batch(local, slots,
+                    [&](Slot slot, const SlotEntry& entry) { return claimed(local, slot, entry); });
 }
 
 }  // namespace

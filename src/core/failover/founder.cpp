@@ -14,10 +14,13 @@ namespace {
 contract::Batch first_slot_entries(const LocalNode& local, const Founding& founding) {
   const SlotSet superseded = VSWIM_RULE(region_leftover_keys) ? founding.superseded : SlotSet{};
   const auto lead = claim_lead(local, founding);
-  return slot_batch(local, founding.slots | superseded, [&](Slot slot, const SlotEntry& entry) {
+  auto batch = slot_batch(local, founding.slots | superseded, [&](Slot slot, const SlotEntry& entry) {
     return founding.slots[slot] ? claimed(local, slot, entry, lead, founding.lowest_claim)
                                 : lost(entry, local.owner_of(slot).value_or(founding.of));
   });
+  const auto leftover = with_keys(local, ~founding.slots & ~superseded);
+  if (leftover.any() && !local.settings.region.empty()) batch.push_back(leftover_write(local, leftover));
+  return batch;
 }
 
 }  // namespace
@@ -56,7 +59,8 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
                           is_enabled,
                           next_attempt(local_, old),
                           by_user ? lowest_claim(local_, old, ordered_ms) : 0,
-                          promotion ? promotion->superseded & ~being_imported : SlotSet{}};
+                          promotion ? promotion->superseded & ~being_imported & ~log_.leftover() : SlotSet{},
+                          promotion ? promotion->ceded : SlotsByShard{}};
   has_founded_ = has_resumed_ = true;
   if (by_user)
     operations_.save_gossip({local_.gossip_write(intent_key(local_.self()), founding_text(founding))});

@@ -53,8 +53,8 @@ constexpr Overloaded layout{
       return io("position", asked.shard, asked.session, asked.sent_us, asked.history, m.offset, m.revision);
     },
     [](auto& io, Is<PromotionRequest> auto& m) {
-      return io("promote!", m.shard, OrDash{m.slots}, OrDash{m.superseded}, m.unix_ms, m.has_keys,
-                Trailing{m.version});
+      return io("promote!", m.shard, OrDash{m.slots}, OrDash{m.superseded}, OrDash{m.ceded}, m.unix_ms,
+                m.has_keys, Trailing{m.version});
     },
     [](auto& io, Is<LinkQuestion> auto& m) { return io("link?", m.shard); },
     [](auto& io, Is<LinkAnswer> auto& m) {

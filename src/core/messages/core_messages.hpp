@@ -155,6 +155,7 @@ struct PromotionRequest {  // SWIM.REGION PROMOTE asks a replica for a takeover 
   bool has_keys = false;
   DataVersion version{};
   SlotSet superseded{};  // The copy may have outdated keys in these slots.
+  SlotsByShard ceded{};  // as in Founding
 };
 using CoreMessage =
     std::variant<OffsetQuestion, OffsetAnswer, RestartNotice, RestartAnswer, ClaimQuestion, ClaimAnswer,

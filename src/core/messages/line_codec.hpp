@@ -49,6 +49,7 @@ class LineWriter {
   void add(std::uint64_t number) { add(std::to_string(number)); }
   void add(const std::optional<std::uint64_t>& number) { add(number.value_or(0)); }
   void add(const SlotSet& slots) { add(slots_text(slots, slot_count)); }
+  void add(const SlotsByShard& slots) { add(slots_by_shard_text(slots)); }
   void add(const std::vector<ClaimedRange>& claims) { add(claimed_text(claims)); }
   void add(const MovingKeys& keys) { add(moving_keys_text(keys)); }
   void add(const Trailing<const DataVersion>& field) {
@@ -99,6 +100,7 @@ class LineReader {
   bool take(bool& flag) { return store(flag, parse_number(word(), 1)); }
   bool take(std::string& name) { return !name.assign(word()).empty() && plain_name(name, 64); }
   bool take(SlotSet& slots) { return store(slots, parse_slot_list(word())); }
+  bool take(SlotsByShard& slots) { return store(slots, parse_slots_by_shard(word())); }
   bool take(std::vector<ClaimedRange>& claims) {
     return store(claims, parse_claimed({0, slot_count - 1}, word()));
   }

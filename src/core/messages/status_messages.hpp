@@ -78,11 +78,11 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   std::string foreign_seed{};          // This is the bus address of a seed that belongs to another cluster.
   // Only servers with a region send the rest. The age holds for the complete slots, and the others are moving.
   SlotSet complete_slots{}, leaving_slots{}, arriving_slots{};
-  SlotSet occupied_slots{};  // These have keys here, and are not among the complete slots.
-  SlotSet hidden_slots{};    // As a primary, it has keys in these, although they belong to other shards.
+  // These have keys here, and are neither complete nor leftovers. A primary reports only those that it imports key by key.
+  SlotSet occupied_slots{};
+  SlotSet emptied_slots{};  // As a primary, it is moving these key by key, and has none of their keys left.
+  SlotSet hidden_slots{};   // As a primary, it has keys in these, although they belong to other shards.
   std::uint64_t unchanged_ms = 0;  // Its offset last changed this long ago.
-  // It is importing these key by key, from a shard that has been replaced or forgotten.
-  SlotSet orphaned_imports{};
   bool may_be_primary = false;  // Its log names it as the primary, or a manual failover to it is under way.
   std::string home{};
   bool has_copy = false;     // A takeover could use it.

@@ -25,9 +25,9 @@ SlotEntry claimed(const LocalNode& local, Slot slot, const SlotEntry& entry, std
   return {SlotState::active, std::max(above_known, lowest), {}};
 }
 
-contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots) {
-  return slot_batch(local, slots,
-                    [&](Slot slot, const SlotEntry& entry) { return claimed(local, slot, entry); });
+contract::Write leftover_write(const LocalNode& local, const SlotSet& slots) {
+  return local.log_write(leftover_key,
+                         slots.any() ? std::optional(slots_text(slots, slot_count)) : std::nullopt);
 }
 
 SlotSet slots_where(const LocalNode& local, const SlotSet& among,

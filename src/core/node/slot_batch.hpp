@@ -12,7 +12,7 @@ contract::Batch slot_batch(const LocalNode& local, const SlotSet& touched, const
 // The entry that makes a slot this shard's, with a claim above all that it has seen. `lead` and `lowest` raise the claim further.
 SlotEntry claimed(const LocalNode& local, Slot slot, const SlotEntry& entry, std::uint32_t lead = 0,
                   ClaimNumber lowest = 0);
-contract::Batch claim_batch(const LocalNode& local, const SlotSet& slots);
+contract::Write leftover_write(const LocalNode& local, const SlotSet& slots);
 SlotSet slots_where(const LocalNode& local, const SlotSet& among,
                     const std::function<bool(const SlotEntry&)>& is);
 SlotSet with_keys(const LocalNode& local, SlotSet slots);  // those among them that hold any here

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/joined.hpp"
 #include "base/text.hpp"
 
 namespace vswim::core {
@@ -62,6 +63,24 @@ std::optional<SlotSet> parse_slot_list(std::string_view text) {
     add_range(slots, *range);
   }
   return slots.any() ? std::optional(slots) : std::nullopt;
+}
+
+std::string slots_by_shard_text(const SlotsByShard& slots) {
+  return joined(slots, ";",
+                [](const auto& one) { return one.first.hex() + ":" + slots_text(one.second, slot_count); });
+}
+
+std::optional<SlotsByShard> parse_slots_by_shard(std::string_view text) {
+  SlotsByShard all;
+  for (const auto part : split(text, ';')) {
+    const auto halves = split(part, ':');
+    if (halves.size() != 2) return std::nullopt;
+    const auto shard = ShardId::parse(halves[0]);
+    const auto slots = parse_slot_list(halves[1]);
+    if (!shard || !slots) return std::nullopt;
+    all[*shard] = *slots;
+  }
+  return all.empty() ? std::nullopt : std::optional(all);
 }
 
 }  // namespace vswim::core

@@ -3,12 +3,14 @@
 
 #include <bitset>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "base/ids.hpp"
 #include "core/registers/slots.hpp"
 
 namespace vswim::core {
@@ -54,5 +56,10 @@ void add_range(SlotSet& slots, SlotRange range);
 std::optional<SlotSet> parse_slot_list(std::string_view text);
 // At most `ranges_max` ranges, then "...", so that an error text stays readable.
 std::string slots_text(const SlotSet& slots, std::size_t ranges_max = 8);
+
+// The text is "<shard>:<ranges>;<shard>:<ranges>". Neither the map nor any of its sets may be empty.
+using SlotsByShard = std::map<ShardId, SlotSet>;
+std::string slots_by_shard_text(const SlotsByShard& slots);
+std::optional<SlotsByShard> parse_slots_by_shard(std::string_view text);
 
 }  // namespace vswim::core

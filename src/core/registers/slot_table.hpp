@@ -38,6 +38,10 @@ inline SlotEntry lost(const SlotEntry& entry, const ShardId& to) {
 inline bool is_lost(const SlotEntry& entry) {
   return entry.state == SlotState::none && entry.peer != ShardId{};
 }
+inline bool is_unused(const SlotEntry& entry) { return entry.state == SlotState::none && !is_lost(entry); }
+inline bool moves_key_by_key(const SlotEntry& entry) {
+  return entry.state == SlotState::migrating || entry.state == SlotState::importing;
+}
 
 constexpr std::uint16_t bucket_slots = 256;
 constexpr std::uint16_t bucket_count = slot_count / bucket_slots;

@@ -20,6 +20,10 @@ bool keys_matter(const RoutingTable& table, Slot slot) {
   return mode == SlotMode::migrating || mode == SlotMode::importing || mode == SlotMode::handed_over;
 }
 
+bool may_migrate_leftovers(const RoutingTable& table, Slot slot, Instant now) {
+  return table.leftover[slot] && table.primary_here && now < table.lease_until && !table.writes_held;
+}
+
 Decision decide_open(const RoutingTable& table, const RouteQuery& query, const KeysHere& keys, Instant now) {
   const auto mode = table.mode[query.slot];
   const bool leased = table.primary_here && now < table.lease_until;

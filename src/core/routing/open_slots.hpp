@@ -18,6 +18,7 @@ struct KeysHere {
 };
 
 bool keys_matter(const RoutingTable& table, Slot slot);
+bool may_migrate_leftovers(const RoutingTable& table, Slot slot, Instant now);
 Decision decide_open(const RoutingTable& table, const RouteQuery& query, const KeysHere& keys, Instant now);
 // "ASK <slot> <host>:<port>" for a slot whose Decision was `ask`.
 std::string ask_text(const RoutingTable& table, Slot slot, bool tls, bool ipv6 = false);

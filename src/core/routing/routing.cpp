@@ -253,6 +253,8 @@ void build_routing(RoutingTable& table, const ClusterView& view, const LogView& 
   add_state(table, view, settings, facts);
   table.keeps_arrivals = table.primary_here && brings_confirmed(view, log);
   add_named_keys(table, view, log);
+  table.leftover = log.leftover();
+  if (table.leftover.any()) table.leftover &= log.slots().where(is_unused);
 }
 
 }  // namespace vswim::core

@@ -108,8 +108,9 @@ struct RoutingTable {
   // (slots/leaving_keys.hpp).
   std::bitset<slot_count> named_keys;
   std::set<std::string, std::less<>> waiting_keys;
-  std::uint64_t builds = 0;  // raised whenever the table is built anew
-  std::uint64_t lapses = 0;  // raised whenever a lease ended, also when it was renewed later
+  std::bitset<slot_count> leftover;  // MIGRATE may send their keys to the owner (slots/leftovers.hpp).
+  std::uint64_t builds = 0;          // raised whenever the table is built anew
+  std::uint64_t lapses = 0;          // raised whenever a lease ended, also when it was renewed later
   // What is in these is a copy of another shard's keys, on its way here: not to be seen yet, or any more.
   std::bitset<slot_count> copies;
   std::bitset<slot_count> settling;  // the log gives it to this primary, who may take it up in a moment

@@ -131,8 +131,6 @@ SlotSet slots_with_hidden_keys(const LocalNode& local) {
   for (const auto& [shard, slots] : local.slots_by_shard()) {
     if (shard != local.shard()) of_others |= slots;
   }
-  // The keys of a lost slot are about to be deleted.
-  const auto is_unused = [](const SlotEntry& one) { return one.state == SlotState::none && !is_lost(one); };
   return with_keys(local, of_others & local.log.slots().where(is_unused));
 }
 
@@ -151,18 +149,18 @@ void add_region_facts(const Components& c, Facts& facts) {
   });
   facts.arriving_slots |= active & ~facts.complete_slots;
   if (const auto* yielded = yielded_founding(c.local)) facts.complete_slots = yielded->slots;
-  if (!c.local.primary_here) facts.occupied_slots = with_keys(c.local, ~facts.complete_slots);
-  if (c.local.primary_here && VSWIM_RULE(region_hidden_keys))
-    facts.hidden_slots = slots_with_hidden_keys(c.local);
+  if (c.local.primary_here) {
+    const auto migrating =
+        slots.where([](const SlotEntry& one) { return one.state == SlotState::migrating; });
+    facts.emptied_slots = migrating & ~with_keys(c.local, migrating);
+    facts.occupied_slots = with_keys(c.local, slots.where(moves_key_by_key) & ~migrating);
+    if (VSWIM_RULE(region_hidden_keys)) facts.hidden_slots = slots_with_hidden_keys(c.local);
+  } else {
+    facts.occupied_slots = with_keys(c.local, ~facts.complete_slots & ~c.local.table.leftover);
+  }
   facts.unchanged_ms =
       static_cast<std::uint64_t>((c.local.clock.now - c.local.engine.offset_changed_at).ms());
   facts.would_evict = c.local.engine.report.would_evict && VSWIM_RULE(region_memory_of_plan);
-  for (const Slot slot : slot_list(facts.arriving_slots)) {
-    const auto& entry = slots.at(slot);
-    facts.orphaned_imports[slot] =
-        entry.state == SlotState::importing && VSWIM_RULE(region_open_import) &&
-        (c.local.view.members_of(entry.peer).empty() || successor_of(c.local, entry.peer));
-  }
   facts.may_be_primary = c.local.is_named() || c.changes.manual.mode();
   facts.home = c.local.home_of(c.local.shard());
   facts.has_copy = c.local.primary_here || c.changes.eligibility.why_not_force().empty();
@@ -362,6 +360,9 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     shard.successor = successor_of(c.local, id);
     shard.is_replaced = replaced.contains(id);
     if (const auto* founding = c.local.lineage.founding(id)) shard.taken_over = founding->slots;
+    for (const auto& [successor, founding] : c.local.lineage.foundings()) {
+      if (founding.ceded.contains(id)) shard.taken_over |= founding.ceded.at(id);
+    }
     const auto primary = c.local.view.primary_of(id);
     shard.has_primary = primary.has_value();
     for (const auto& member : members)

@@ -130,38 +130,15 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
                     at(*copy, "CLUSTER FAILOVER FORCE")};
 }
 
-// A migration key by key does not end by itself, and keeps sending clients to its target.
-void warn_of_open_slots(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
-  if (!is_serving(shard)) return;
-  for (const auto& move : shard.primary()->facts->moves) {
-    const Shard* target = cluster.find(move.to);
-    if (move.state != "key-by-key" || target == nullptr || !target->is_replaced) continue;
-    warnings.push_back("slots " + move.slots +
-                       " accept no new keys, because they were moving to a shard that has been replaced; for "
-                       "each of them, run " +
-                       at(*shard.primary(), "CLUSTER SETSLOT <slot> STABLE"));
-  }
-  if (const auto& slots = shard.primary()->facts->orphaned_imports; slots.any())
-    warnings.push_back(
-        "slots " + slots_shown(slots) + " are still open on " + shard.primary()->address +
-        ", which was importing them from a shard that has been lost. Once the lost servers have returned or "
-        "been forgotten, valkey-cli --cluster fix " +
-        shard.primary()->address +
-        " brings the keys of each slot together and closes it. That also brings back imported keys that "
-        "clients have deleted since. To close a slot without the imported keys, run CLUSTER SETSLOT <slot> "
-        "STABLE there, and then " +
-        at(*shard.primary(), "CLUSTER FLUSHSLOT <slot>"));
-}
-
 void warn_of_hidden_keys(const Shard& shard, std::vector<std::string>& warnings) {
   if (!is_serving(shard) || shard.primary()->facts->hidden_slots.none()) return;
   const Node& primary = *shard.primary();
-  warnings.push_back(primary.address + " has keys in slots " + slots_shown(primary.facts->hidden_slots) +
-                     ", which belong to another shard, so clients cannot read them. Merge or delete them "
-                     "before you reshard, because resharding could bring back deleted keys. To merge them "
-                     "with the keys of the other shard, run valkey-cli --cluster fix " +
-                     primary.address + " --cluster-search-multiple-owners. To delete them, run " +
-                     at(primary, "CLUSTER FLUSHSLOT <slot>"));
+  warnings.push_back(
+      primary.address + " has keys in slots " + slots_shown(primary.facts->hidden_slots) +
+      ", which belong to another shard, so clients cannot read them. To restore such keys, list "
+      "them with CLUSTER GETKEYSINSLOT, and send them to the slot's owner with MIGRATE, without "
+      "REPLACE. To delete them, run " +
+      at(primary, "CLUSTER FLUSHSLOT <slot>"));
 }
 
 void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
@@ -298,10 +275,9 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
     for (const auto& node : shard.nodes) {
       if (node.region.empty() && !node.failed()) without_region.push_back(node.address);
     }
+    warn_of_hidden_keys(shard, warnings);
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);
-    warn_of_open_slots(cluster, shard, warnings);
-    warn_of_hidden_keys(shard, warnings);
     const auto unfit = std::ranges::find_if(
         shard.nodes, [](const Node& node) { return node.is_remote && !problem_as_primary(node).empty(); });
     if (unfit != shard.nodes.end())

@@ -271,7 +271,7 @@ void RegionCommand::step() {
       out_.send(change.successor,
                 PromotionRequest{change.shard, *change.slots,
                                  static_cast<std::uint64_t>(local_.unix_ms(attempt_->planned_at)),
-                                 change.has_keys, change.version, change.superseded});
+                                 change.has_keys, change.version, change.superseded, change.ceded});
     } else if (const auto primary = local_.view.primary_of(change.shard);
                !primary || local_.region_of(*primary) != attempt_->move.to) {
       out_.send(change.successor, FailoverWish{change.shard});

@@ -63,11 +63,54 @@ bool has_slots(const Shard& shard) {
 
 using Copies = std::vector<std::pair<const Shard*, const Facts*>>;
 
-SlotSet occupied_once(const Copies& copies) {
+// This is what the shards that continue as they are have of the slots.
+struct Survivors {
+  std::size_t count = 0;
+  SlotSet kept;        // They keep these, whatever a copy says.
+  SlotSet superseded;  // Of these, they certainly have newer data than any copy.
+  SlotSet leaving, arriving, emptied, hidden;
+  SlotsByShard offered;  // They have keys in these, and would take them.
+};
+
+// Leftover keys count only while the region that their promotion has replaced has not returned. After that, the owner of their
+// slots has served again, and clients may have deleted those keys.
+bool is_from_earlier_step(const Cluster& cluster, const Shard& promoted, const std::string& lost_region) {
+  return std::ranges::any_of(cluster.shards, [&](const Shard& old) {
+    return old.successor == promoted.id && std::ranges::count(old.nodes, lost_region, &Node::region) > 0;
+  });
+}
+
+Survivors survivors_of(const Cluster& cluster, const Copies& copies, const std::string& lost_region) {
+  Survivors survivors;
+  for (const auto& shard : cluster.shards) {
+    if (std::ranges::count(copies, &shard, &Copies::value_type::first) > 0) continue;
+    survivors.count += shard.nodes.front().arbiter ? 0 : 1;
+    if (!is_serving(shard) || shard.home.empty()) {
+      survivors.kept |= shard.slots;
+      continue;
+    }
+    const Facts& facts = *shard.primary()->facts;
+    const SlotSet in_doubt = VSWIM_RULE(region_leftover_may_be_newer) ? shard.taken_over : SlotSet{};
+    survivors.kept |= facts.complete_slots;
+    survivors.leaving |= facts.leaving_slots;
+    survivors.arriving |= facts.arriving_slots;
+    survivors.hidden |= facts.hidden_slots;
+    if (shard.successor) continue;
+    survivors.superseded |= facts.complete_slots & ~in_doubt;
+    survivors.emptied |= facts.emptied_slots;
+    survivors.offered[shard.id] = facts.occupied_slots;
+    if (is_from_earlier_step(cluster, shard, lost_region) && VSWIM_RULE(region_ceded_slots))
+      survivors.offered[shard.id] |= facts.hidden_slots;
+  }
+  return survivors;
+}
+
+SlotSet occupied_once(const Copies& copies, SlotsByShard occupied) {
+  for (const auto& [shard, facts] : copies) occupied[shard->id] = facts->occupied_slots;
   SlotSet once, twice;
-  for (const auto& [shard, facts] : copies) {
-    twice |= once & facts->occupied_slots;
-    once |= facts->occupied_slots;
+  for (const auto& [shard, slots] : occupied) {
+    twice |= once & slots;
+    once |= slots;
   }
   return once & ~twice;
 }
@@ -85,31 +128,11 @@ SlotSet in_use_by_others(const Copies& copies, const Shard* own) {
   return slots;
 }
 
-// Returns the slots of which a surviving shard certainly has newer data than any promoted copy.
-SlotSet superseded_slots(const Cluster& cluster) {
-  SlotSet slots;
-  for (const auto& shard : cluster.shards) {
-    if (!can_hand_over(shard) || shard.successor) continue;
-    const SlotSet in_doubt = VSWIM_RULE(region_leftover_may_be_newer) ? shard.taken_over : SlotSet{};
-    slots |= shard.primary()->facts->complete_slots & ~in_doubt;
-  }
-  return slots;
-}
-
 // The copies are from different moments, so two of them may have a slot that was moving, or none. Each slot goes to the shard with
 // the best evidence, and among those to the most recent copy. A shard that continues as it is keeps the slots that it has.
-void assign_slots(const Cluster& cluster, Copies copies, RegionPlan& plan) {
-  SlotSet left = SlotSet().set(), leaving_others, hidden_elsewhere, moving;
-  std::size_t shards = 0;
-  for (const auto& shard : cluster.shards) {
-    shards += shard.nodes.front().arbiter ? 0 : 1;
-    if (std::ranges::any_of(copies, [&](const auto& copy) { return copy.first == &shard; })) continue;
-    const Facts* known = is_serving(shard) && !shard.home.empty() ? &*shard.primary()->facts : nullptr;
-    left &= ~(known != nullptr ? known->complete_slots : shard.slots);
-    if (known == nullptr) continue;
-    leaving_others |= known->leaving_slots;
-    hidden_elsewhere |= known->hidden_slots;
-  }
+void assign_slots(const Cluster& cluster, Copies copies, const RegionMove& move, RegionPlan& plan) {
+  const Survivors survivors = survivors_of(cluster, copies, move.from);
+  SlotSet left = ~survivors.kept, moving;
   std::ranges::stable_sort(copies, {}, [](const auto& copy) {
     return copy.second->age_ms == 0 ? UINT64_MAX : copy.second->age_ms;
   });
@@ -126,15 +149,24 @@ void assign_slots(const Cluster& cluster, Copies copies, RegionPlan& plan) {
     assign(shard, owned);
   }
   for (const auto& [shard, facts] : copies) assign(shard, facts->complete_slots);
-  moving |= left & hidden_elsewhere;
+  moving |= left & survivors.hidden;
   for (const auto& [shard, facts] : copies) moving |= left & (facts->leaving_slots | facts->arriving_slots);
-  left &= ~leaving_others;
+  left &= ~survivors.leaving | (survivors.emptied & ~survivors.arriving);
   // Replication may have moved the keys of a slot after the shard logs were cut off.
-  const SlotSet unambiguous = VSWIM_RULE(region_slot_follows_keys) ? occupied_once(copies) : SlotSet{};
+  const SlotSet unambiguous =
+      VSWIM_RULE(region_slot_follows_keys) ? occupied_once(copies, survivors.offered) : SlotSet{};
   for (const auto& [shard, facts] : copies) {
     const SlotSet only_here = left & unambiguous & facts->occupied_slots;
     moving |= facts->age_ms != 0 ? only_here : only_here & ~shard->slots;
     assign(shard, only_here);
+  }
+  left &= ~survivors.leaving;
+  SlotsByShard ceded;
+  for (const auto& [shard, slots] : survivors.offered) {
+    const SlotSet only_here = left & unambiguous & slots;
+    if (only_here.any()) ceded[shard] = only_here;
+    moving |= only_here;
+    left &= ~only_here;
   }
   for (const auto& [shard, facts] : copies) assign(shard, facts->leaving_slots);
   for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots);
@@ -145,9 +177,14 @@ void assign_slots(const Cluster& cluster, Copies copies, RegionPlan& plan) {
   }
   // A replica that has applied writes without a lease doubts all its slots, but they cannot have moved if there is no other shard.
   // A shard without slots counts, because it may just have given them away.
-  if (!cluster.policy.has_one_shard && (shards > 1 || !moving.all())) plan.moving_slots = moving;
-  for (auto& change : plan.changes) {
-    if (assigned.contains(change.shard)) change.slots = assigned.at(change.shard);
+  if (!cluster.policy.has_one_shard && (copies.size() + survivors.count > 1 || !moving.all()))
+    plan.moving_slots = moving;
+  for (const auto& [shard, facts] : copies) {
+    auto& change = *std::ranges::find(plan.changes, shard->id, &HomeChange::shard);
+    change.slots = assigned.at(shard->id);
+    // A copy of unknown age may be unable to read its log, which says which of its keys exist nowhere else.
+    if (facts->age_ms != 0) change.superseded = survivors.superseded & slots_in_use(*facts);
+    change.ceded = ceded;
   }
 }
 
@@ -310,7 +347,6 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
   Copies copies;
   // These shards stay as they are, but cannot say which slots they have.
   std::vector<std::string> unverified;
-  const SlotSet superseded = superseded_slots(cluster);
   for (const auto& shard : cluster.shards) {
     if (move.may_take_over && awaits_silent_successor(cluster, shard))
       plan.obstacles.push_back("the server that was promoted in place of " + shard.nodes.front().address +
@@ -339,8 +375,7 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
                             {},
                             about_shard(describe_move(shard, *successor, takes_over)),
                             facts.keys > 0,
-                            facts.version,
-                            superseded & slots_in_use(facts)});
+                            facts.version});
     if (facts.would_evict) plan.losses.push_back(about_shard(problem_as_primary(*successor)));
     if (!takes_over) continue;
     for (const auto& loss : avoidable_losses(shard, *successor, move))
@@ -357,7 +392,7 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
           " has no primary that answers and serves (start it, or try again when it serves), so the promotion "
           "may take back slots that have recently moved there, and discard their newer keys");
   }
-  assign_slots(cluster, std::move(copies), plan);
+  assign_slots(cluster, std::move(copies), move, plan);
   return plan;
 }
 

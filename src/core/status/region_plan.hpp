@@ -19,8 +19,9 @@ struct HomeChange {
   std::string description;
   bool has_keys = false;  // These two describe the copy of the successor.
   DataVersion version{};
-  SlotSet
-      superseded{};  // The successor deletes its keys in these slots, because surviving shards serve them.
+  // The successor deletes its keys in these slots, because surviving shards serve them.
+  SlotSet superseded{};
+  SlotsByShard ceded{};  // These surviving shards get these slots, because they have the only keys.
 };
 
 struct RegionPlan {

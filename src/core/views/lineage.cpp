@@ -16,17 +16,19 @@ namespace founding_record {
 using namespace record;
 constexpr Format slot_list{[](const SlotSet& slots) { return slots_text(slots, slot_count); },
                            &parse_slot_list};
-constexpr std::tuple fields{Field{"of", &Founding::of, id<ShardId>, Rule::required},
-                            Field{"offset", &Founding::offset, number(INT64_MAX), Rule::required},
-                            Field{"since", &Founding::since_ms, number(INT64_MAX), Rule::required},
-                            Field{"primary", &Founding::was_primary, flag(), Rule::always},
-                            Field{"user", &Founding::by_user, flag(), Rule::always},
-                            Field{"version", &Founding::version, version(), Rule::lenient},
-                            Field{"slots", &Founding::slots, slot_list, Rule::lenient},
-                            Field{"enabled", &Founding::is_enabled, flag()},
-                            Field{"attempt", &Founding::attempt, number(UINT16_MAX), Rule::lenient},
-                            Field{"claim", &Founding::lowest_claim, number(claim_max), Rule::lenient},
-                            Field{"superseded", &Founding::superseded, slot_list, Rule::lenient}};
+constexpr std::tuple fields{
+    Field{"of", &Founding::of, id<ShardId>, Rule::required},
+    Field{"offset", &Founding::offset, number(INT64_MAX), Rule::required},
+    Field{"since", &Founding::since_ms, number(INT64_MAX), Rule::required},
+    Field{"primary", &Founding::was_primary, flag(), Rule::always},
+    Field{"user", &Founding::by_user, flag(), Rule::always},
+    Field{"version", &Founding::version, version(), Rule::lenient},
+    Field{"slots", &Founding::slots, slot_list, Rule::lenient},
+    Field{"enabled", &Founding::is_enabled, flag()},
+    Field{"attempt", &Founding::attempt, number(UINT16_MAX), Rule::lenient},
+    Field{"claim", &Founding::lowest_claim, number(claim_max), Rule::lenient},
+    Field{"superseded", &Founding::superseded, slot_list, Rule::lenient},
+    Field{"ceded", &Founding::ceded, Format{&slots_by_shard_text, &parse_slots_by_shard}, Rule::lenient}};
 }  // namespace founding_record
 
 }  // namespace

@@ -2,6 +2,7 @@
 //
 //   global   takeover:<new shard>   of=<old shard> offset=<number> since=<Unix ms> primary=<0|1> user=<0|1> [version=<text>]
 //                                   [slots=<ranges>] [enabled=1] [attempt=<number>] [claim=<number>] [superseded=<ranges>]
+//                                   [ceded=<shard>:<ranges>;...]
 //
 // One that a server founded by itself (swim.serve-without-majority) is a substitute. Substitutes form a tree under the shard
 // that was there first; one that a user founded is in no tree, since it always wins.
@@ -34,6 +35,7 @@ struct Founding {
       0;  // It is above that of each earlier takeover of the same shard that the founder knew of.
   std::uint64_t lowest_claim = 0;  // With regions, this orders takeovers that do not know of each other.
   SlotSet superseded{};            // Other shards have newer data of these slots.
+  SlotsByShard ceded{};  // These surviving shards have the only keys of these slots, and claim them.
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 
@@ -49,6 +51,7 @@ class Lineage {
   // Any register of the global gossip. A text that is not understood counts as absent.
   void apply(std::string_view key, const std::optional<std::string>& value);
   const Founding* founding(const ShardId& shard) const;
+  const std::map<ShardId, Founding>& foundings() const { return foundings_; }
   std::vector<ShardId> takeovers_of(
       const ShardId& shard) const;  // the shards that users have founded in its place
   bool has_heirs(const ShardId& shard) const;

@@ -43,8 +43,8 @@ void LogView::follow_namespace(std::uint64_t number) {
 bool LogView::concerns_rights(const contract::ShardLogUpdated& update) const {
   return update.snapshot || update.namespace_number != namespace_number_ ||
          std::any_of(update.registers.begin(), update.registers.end(), [](const contract::Register& reg) {
-           return reg.key == primaryship_key || reg.key == enabled_key || names_slots(reg.key) ||
-                  import_job(reg.key);
+           return reg.key == primaryship_key || reg.key == enabled_key || reg.key == leftover_key ||
+                  names_slots(reg.key) || import_job(reg.key);
          });
 }
 
@@ -61,6 +61,7 @@ bool LogView::apply(const contract::ShardLogUpdated& update) {
     went_on_empty_.reset();
     served_ = {};
     home_.clear();
+    leftover_.reset();
     moving_keys_.reset();
     cutover_.reset();
     source_.reset();
@@ -100,6 +101,7 @@ bool LogView::apply_register(const contract::Register& reg) {
     return true;
   }
   if (reg.key == home_key) home_ = reg.value.value_or("");
+  if (reg.key == leftover_key) leftover_ = parse_slot_list(reg.value.value_or("")).value_or(SlotSet{});
   if (reg.key == served_key) {
     served_ = parse_version(reg.value.value_or("")).value_or(DataVersion{});
     return true;

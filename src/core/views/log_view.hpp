@@ -43,6 +43,7 @@ struct Logged {  // a register that is understood
 constexpr std::string_view empty_key = "empty";
 constexpr std::string_view primaryship_key = "primaryship";
 constexpr std::string_view home_key = "home";
+constexpr std::string_view leftover_key = "leftover";
 constexpr std::string_view served_key = "served";
 constexpr std::string_view enabled_key = "cluster-enabled";
 
@@ -90,6 +91,7 @@ class LogView {
   // A version that a primary reached while a replica was down (failover/missed_writes.hpp); it may be unknown.
   const DataVersion& served() const { return served_; }
   const std::string& home() const { return home_; }  // the region of the last primary that has recorded one
+  const SlotSet& leftover() const { return leftover_; }  // slots/leftovers.hpp
   // Which keys MIGRATE moved last, or was about to (slots/leaving_keys.hpp).
   const std::optional<Logged<MovingKeys>>& moving_keys() const { return moving_keys_; }
   // Slots that come, or came, from a primary of another cluster.
@@ -115,6 +117,7 @@ class LogView {
   std::optional<DataVersion> went_on_empty_;
   DataVersion served_;
   std::string home_;
+  SlotSet leftover_;
   std::map<JobId, Logged<ExportRegister>> exports_;
   std::map<JobId, Logged<ImportRegister>> imports_;
   std::optional<Logged<FormationWord>> formation_;

@@ -7,24 +7,21 @@
 #include "core/registers/slot_ranges.hpp"
 #include "core/registers/slots.hpp"
 #include "module/commands/command_context.hpp"
+#include "module/filter/migrate_options.hpp"
 
 namespace vswim::module {
 
 namespace {
 
-constexpr int single_key = 3, timeout = 5, options = 6;
+constexpr int single_key = 3, timeout = 5;
 constexpr std::uint64_t timeout_ms = 1'000;  // the server's own, for 0 and below
 constexpr std::uint64_t timeout_ms_max = 3'600'000;
 
-// MIGRATE host port key|"" db timeout [COPY] [REPLACE] [AUTH password] [AUTH2 user password] [KEYS key ...]
 template <class Visit>
 void visit_moving_keys(const Arguments& words, Visit visit) {
   if (words.count <= timeout) return;
   if (!words[single_key].empty()) return visit(words[single_key]);
-  int at = options;
-  while (at < words.count && !equal_ignoring_case(words[at], "keys"))
-    at += equal_ignoring_case(words[at], "auth") ? 2 : equal_ignoring_case(words[at], "auth2") ? 3 : 1;
-  for (++at; at < words.count; ++at) visit(words[at]);
+  for (int at = find_migrate_option(words, "keys") + 1; at < words.count; ++at) visit(words[at]);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include "core/routing/open_slots.hpp"
 #include "module/filter/cluster_forms.hpp"
+#include "module/filter/migrate_options.hpp"
 #include "module/keyspace/module_values.hpp"
 #include "module/server_api/databases.hpp"
 #include "runtime/node.hpp"
@@ -267,6 +268,12 @@ Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
   const ClientState& client = call.client;
   const auto slot = static_cast<core::Slot>(keys.slot);
   if (!keys.cross && !situation_.exporting && core::serves_as_ever(table_, slot, now)) return {};
+  if (call.command.special == Special::migrate && !keys.cross &&
+      core::may_migrate_leftovers(table_, slot, now)) {
+    if (find_migrate_option(call.arguments, "replace") >= call.arguments.count) return {};
+    return {Decision::clusterdown,
+            "ERR REPLACE would overwrite newer values with keys that a promotion has left behind"};
+  }
   const core::RouteQuery query = query_on(call, slot);
   // Since 9.0 the keys of a transaction are looked for when EXEC comes.
   const bool is_queued = client.own_transaction || (client.in_transaction && situation_.server_transactions);

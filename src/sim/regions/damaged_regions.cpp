@@ -80,6 +80,7 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
   for (const auto node : members(cluster_.shard_of(*source), to)) cluster_.isolate(node);
   move_slot(slot);
   cluster_.run_for(up_to(seconds(10)));
+  if (rng_.below(2) == 0) open_slot(ledger_.any_slot());
   for (const auto node : sides_[lost]) cluster_.crash(node);
   cluster_.heal();
   for (const auto node : sides_[to]) {
@@ -90,7 +91,36 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
   cluster_.run_for(seconds(5) + up_to(seconds(10)));
   if (!promote_until_served(to) || !settle("a promotion after a missed migration")) return;
   ledger_.expect_writes(began_, replicated, "a promotion after a missed migration");
+  close_open_slots();
   ledger_.checks_reads = true;
+}
+
+// Begins a key-by-key migration.
+void RegionsRun::open_slot(core::Slot slot) {
+  const auto source = ledger_.server_of(slot);
+  for (NodeIndex target = 0; source && target < cluster_.size(); ++target) {
+    if (target == source || !cluster_.serves(target)) continue;
+    cluster_.call(target, {"SETSLOT", std::to_string(slot), "IMPORTING", cluster_.node(*source).id().hex()});
+    cluster_.call(*source, {"SETSLOT", std::to_string(slot), "MIGRATING", cluster_.node(target).id().hex()});
+  }
+}
+
+// A migration between two surviving shards is the operator's to close. Any other must have ended with the promotion.
+void RegionsRun::close_open_slots() {
+  for (NodeIndex node = 0; node < cluster_.size(); ++node) {
+    const auto& table = cluster_.node(node).core().routing();
+    for (core::Slot slot = 0; cluster_.serves(node) && slot < core::slot_count; ++slot) {
+      const auto mode = table.mode[slot];
+      if (mode != core::SlotMode::migrating && mode != core::SlotMode::importing) continue;
+      const auto is_peer = [&](NodeIndex other) {
+        return table.peer[slot] < table.routes.size() &&
+               cluster_.shard_of(other) == table.routes[table.peer[slot]].shard;
+      };
+      if (std::ranges::none_of(sides_[0], is_peer) && std::ranges::none_of(sides_[1], is_peer))
+        return violate("liveness", "a slot is still open for a shard that has been replaced");
+      cluster_.call(node, {"SETSLOT", std::to_string(slot), "STABLE"});
+    }
+  }
 }
 
 void RegionsRun::replace_server(NodeIndex node) {

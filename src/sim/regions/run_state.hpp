@@ -80,6 +80,8 @@ class RegionsRun {
   void promote_empty_copies(NodeIndex primary);
   void promote_after_unlogged_move(NodeIndex primary);
   void promote_after_missed_move(NodeIndex primary);
+  void open_slot(core::Slot slot);
+  void close_open_slots();
   void replace_server(NodeIndex node);
   void forget_promoted_region(NodeIndex primary);
   void rebuild_lost_region(NodeIndex primary);

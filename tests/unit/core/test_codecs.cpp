@@ -160,7 +160,7 @@ TEST_CASE("Core messages survive the way there and back") {
       PositionRequest{shard, 7, 9, "history"},
       PositionResponse{{shard, 7, 9, "history"}, 11, 13},
       PromotionRequest{shard, SlotSet(5), 7},
-      PromotionRequest{shard, SlotSet(5), 7, true, {"abc", 3, 100}, SlotSet(8)},
+      PromotionRequest{shard, SlotSet(5), 7, true, {"abc", 3, 100}, SlotSet(8), {{shard, SlotSet(16)}}},
       LinkAnswer{shard, 9, "abc", "::1:6379"},
       LinkAnswer{shard, 0, "", ""}};
   for (const auto& message : messages) {

@@ -44,6 +44,10 @@ struct LostEast {
   Cluster status;
 };
 
+PlacedServer server(std::uint8_t id, const char* region) {
+  return {.id = NodeId{{id}}, .shard = {}, .region = region};
+}
+
 }  // namespace
 
 TEST_CASE("a promotion gives a slot that was moving to exactly one shard") {
@@ -95,9 +99,6 @@ TEST_CASE("the last shard may lack the keys that it has just received") {
 }
 
 TEST_CASE("a complete shard gets another replica if its home cannot confirm writes") {
-  const auto server = [](std::uint8_t id, const char* region) {
-    return PlacedServer{.id = NodeId{{id}}, .shard = {}, .region = region};
-  };
   Picture picture;
   picture.shards = {
       {.shard = ShardId{{1}}, .members = {server(1, "east"), server(2, "west")}, .home = "east"}};
@@ -108,9 +109,6 @@ TEST_CASE("a complete shard gets another replica if its home cannot confirm writ
 }
 
 TEST_CASE("a complete shard gets another replica in a region that could not confirm writes as its home") {
-  const auto server = [](std::uint8_t id, const char* region) {
-    return PlacedServer{.id = NodeId{{id}}, .shard = {}, .region = region};
-  };
   Picture picture;
   picture.shards = {
       {.shard = ShardId{{1}}, .members = {server(1, "east"), server(2, "west")}, .home = "east"}};
