@@ -167,10 +167,14 @@ class RegionActions:
         if candidates := [server for server in self.running() if region_of(server) in regions]:
             self.request_move(candidates[number % len(candidates)], "SWIM.REGION", "SWITCHOVER")
 
-    def lose_region(self, server):
+    def lose_region(self, server, way=None):
         if region := region_of(server):
-            self.take_down([one for one in self.servers_in(region) if one.alive()], self.with_machine)
+            self.take_down([one for one in self.servers_in(region) if one.alive()], way or self.with_machine)
             self.region_losses[region] = self.losses[-1]
+
+    def kill_region(self, server):
+        """The keepers survive, so the shard logs may keep their quorums."""
+        self.lose_region(server, self.by_sigkill)
 
     def promote(self, number):
         """Continues without a region in which no server runs."""

@@ -61,7 +61,7 @@ SIDECAR_PLAIN = {"restart_sidecars": 2, "thaw_sidecars": 2}
 SCALING = {"swap_server": 4, "scale_down": 3, "drain_server": 1, "undrain_server": 1}  # These are added to some scripts.
 REGIONS = {"e": "east", "w": "west"}
 REGION_SERVERS_MAX = 9  # Two shards with two servers in each region, and a spare one.
-REGION_WITH_TARGET = {"lose_region": 4, "freeze_region": 1, "freeze_and_promote": 2}
+REGION_WITH_TARGET = {"lose_region": 3, "kill_region": 2, "freeze_region": 1, "freeze_and_promote": 2}
 REGION_WITH_NUMBER = {"switchover": 4, "promote": 0.5}
 
 
@@ -205,7 +205,8 @@ def with_regions(script, rng):
     for name in rng.choices(list(weights), list(weights.values()), k=rng.randint(1, 4)):
         number, at = str(rng.randrange(REGION_SERVERS_MAX)), rng.randint(0, len(actions))
         actions.insert(at, (name, rng.choice(TARGETS), number) if name in REGION_WITH_TARGET else (name, number))
-        for step in [("wait", "2"), ("promote", number), ("return_region",), ("switchover", number)] * (name == "lose_region"):
+        ends_region = name in ("lose_region", "kill_region")
+        for step in [("wait", "2"), ("promote", number), ("return_region",), ("switchover", number)] * ends_region:
             if rng.random() < 0.75:
                 actions.insert(at := at + rng.choice((1, 1, 1, 2, 3)), step)
     return Script(across_regions(script.deployment, rng), tuple(actions))

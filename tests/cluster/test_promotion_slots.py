@@ -85,6 +85,35 @@ def test_a_promoted_copy_deletes_the_keys_of_a_slot_that_has_moved_away():
         wait_for_status(copy, "its data was older than the move")
 
 
+def test_the_only_copy_of_a_moved_slot_is_served_if_the_keepers_survive():
+    with TwoRegions(2, 2, {"cluster-allow-replica-migration": "no"}) as cluster:
+        source, target, source_copy, target_copy = cluster
+        cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
+        write(source, [tag_of(0)])
+        write(target, [tag_of(SLOTS - 1)])
+        cluster.wait_replicated()
+        for copy in cluster.west:
+            stop_replicating(copy)
+        move_first_slot(source, target)
+        for server in cluster.east:
+            server.kill()
+        move(source_copy, *PROMOTE)
+        cluster.wait_homes(cluster.west, cluster.west)
+        wait_until(lambda: source_copy.call("GET", tag_of(0)) == "old", "the only copy is served", LIMIT_S)
+
+
+def test_the_reply_lists_a_slot_whose_migration_only_a_surviving_shard_knows_of():
+    with TwoRegions(1, 2) as cluster:
+        lost, source, copy = cluster
+        cluster.assemble([source], [lost, copy]).wait_homes(cluster.east, cluster.west)
+        write(lost, [tag_of(SLOTS - 1)])
+        cluster.wait_replicated()
+        source.call("CLUSTER", "SETSLOT", 0, "MIGRATING", lost.id())
+        lost.lose()
+        reply = move(source, *PROMOTE)
+        check("Slots 0 may have been moving" in reply, reply)
+
+
 def test_a_promoted_shard_keeps_the_keys_of_an_abandoned_import():
     with TwoRegions(1, 2) as cluster:
         lost, source, copy = cluster

@@ -204,6 +204,15 @@ bool ManualFailover::majority_is_silent() const {
          clock_.due(since + settings_.lease_ttl);
 }
 
+// The old log may still have a quorum, for example through the keepers of dead servers. But it may also record migrations that the
+// chosen copy has missed, and only a new shard starts with the slots that the promotion has planned.
+bool ManualFailover::needs_new_shard() const {
+  const auto* primary = view_.member(attempt_->primary);
+  const bool primary_runs = primary != nullptr && primary->health == contract::Health::ok;
+  return attempt_->promotion && !attempt_->promotion->slots.all() && !primary_runs &&
+         VSWIM_RULE(region_new_shard);
+}
+
 void ManualFailover::end(const char* warning) {
   out_.warn(warning);
   attempt_.reset();
@@ -218,7 +227,8 @@ void ManualFailover::step() {
   if (!is_alone && (!log_.primaryship() || log_.primaryship()->node != attempt_->primary))
     return local_.is_replica_role() ? end("failover: another node became primary meanwhile")
                                     : attempt_.reset();
-  if (mode() == Mode::takeover && (majority_is_silent() || clock_.due(attempt_->deadline))) {
+  if (mode() == Mode::takeover &&
+      (needs_new_shard() || majority_is_silent() || clock_.due(attempt_->deadline))) {
     return uses_.founder.found(true, std::exchange(attempt_, std::nullopt)->promotion);
   }
   if (is_alone) return;

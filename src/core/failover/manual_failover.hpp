@@ -54,6 +54,7 @@ class ManualFailover : Component {
   Reply take_over_alone();
   bool is_awaiting_offer() const;
   bool majority_is_silent() const;
+  bool needs_new_shard() const;
   void catch_up(Requesting& requesting);
   void propose(contract::Batch more = {});
   void on_proposed(const contract::Completed& done);

@@ -28,6 +28,9 @@ void MigrationRecords::update(const JobId& job, bool import, const std::string& 
 // An export may have ended while this node did not serve. It has failed if its slots are here, unless they have come back since.
 void MigrationRecords::on_promotion() {
   for (const auto& record : records_) {
+    // After a takeover, the new log does not have the imports of the old one.
+    if (record.state == "occurring-on-primary" && !log_.imports().contains(record.job))
+      update(record.job, true, (record.slots & ~log_.slots().owned()).none() ? "success" : "failed");
     if (record.import || record.over || log_.exports().contains(record.job)) continue;
     const bool has_stayed =
         (record.slots & log_.slots().owned()).any() && std::ranges::none_of(records_, [&](const auto& other) {

@@ -193,11 +193,16 @@ std::string remark_on_barred_replicas(const Shard& shard, const std::string& reg
 std::string sign_of_life(const Shard& shard) {
   constexpr std::uint64_t recently_ms = 1'000;
   if (!shard.has_primary || shard.primary()->facts || !VSWIM_RULE(region_busy_primary)) return "";
+  // If a replica leads the log, its leases say nothing about a primary that is suspected to be down.
+  const auto leads = [](const Node& node) { return node.facts && node.facts->leads; };
+  const bool may_lead = !shard.primary()->failed() &&
+                        (shard.primary()->health == contract::Health::ok ||
+                         std::ranges::none_of(shard.nodes, leads) || !VSWIM_RULE(region_replica_leads));
   for (const auto& node : shard.nodes) {
     if (!node.facts) continue;
     if (node.facts->in_sync && node.facts->unchanged_ms < recently_ms && VSWIM_RULE(region_blocked_bus))
       return node.address + " is still replicating from it";
-    if (node.facts->lease_ms > 0 && !shard.primary()->failed())
+    if (node.facts->lease_ms > 0 && may_lead)
       return node.address + " is still in contact with the shard's quorum";
   }
   return "";

@@ -132,7 +132,8 @@ SlotSet in_use_by_others(const Copies& copies, const Shard* own) {
 // the best evidence, and among those to the most recent copy. A shard that continues as it is keeps the slots that it has.
 void assign_slots(const Cluster& cluster, Copies copies, const RegionMove& move, RegionPlan& plan) {
   const Survivors survivors = survivors_of(cluster, copies, move.from);
-  SlotSet left = ~survivors.kept, moving;
+  // If both ends of a migration have survived, it does not concern the promotion.
+  SlotSet left = ~survivors.kept, moving = survivors.leaving ^ survivors.arriving;
   std::ranges::stable_sort(copies, {}, [](const auto& copy) {
     return copy.second->age_ms == 0 ? UINT64_MAX : copy.second->age_ms;
   });
@@ -169,6 +170,8 @@ void assign_slots(const Cluster& cluster, Copies copies, const RegionMove& move,
     left &= ~only_here;
   }
   for (const auto& [shard, facts] : copies) assign(shard, facts->leaving_slots);
+  // A copy that cannot vouch for its own slots reports them as arriving, so gossip tells it from one that was importing them.
+  for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots & shard->slots);
   for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots);
   // A replica that has restarted does not see its log, so it is no sign of a move if only gossip knows its slots.
   for (const auto& [shard, facts] : copies) {

@@ -77,11 +77,24 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
   const Region lost = region_of(*source), to = 1 - lost;
   const WorldTime replicated = cluster_.now() - milliseconds(500);
   ledger_.checks_reads = false;
-  for (const auto node : members(cluster_.shard_of(*source), to)) cluster_.isolate(node);
+  if (rng_.below(2) == 0) {
+    for (const auto node : members(cluster_.shard_of(*source), to)) cluster_.isolate(node);
+  } else {  // The logs arrive, but the keys do not.
+    for (const auto from : sides_[lost]) {
+      for (const auto node : sides_[to])
+        cluster_.network().delay_replication(from, node, cluster_.now() + seconds(45));
+    }
+  }
   move_slot(slot);
-  cluster_.run_for(up_to(seconds(10)));
+  cluster_.run_for(up_to(seconds(20)));
   if (rng_.below(2) == 0) open_slot(ledger_.any_slot());
-  for (const auto node : sides_[lost]) cluster_.crash(node);
+  const bool keepers_survive = rng_.below(2) == 0;
+  for (const auto node : sides_[lost]) {
+    cluster_.crash(node);
+    if (!keepers_survive) continue;
+    cluster_.node(node).say_last_words(milliseconds(1));
+    cluster_.node(node).stand_in(milliseconds(40));
+  }
   cluster_.heal();
   for (const auto node : sides_[to]) {
     if (rng_.below(2) == 0) continue;

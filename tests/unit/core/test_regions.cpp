@@ -75,6 +75,13 @@ TEST_CASE("a promotion gives a slot that was moving to exactly one shard") {
     lost.copy(0).occupied_slots.set(0);
     CHECK(lost.owner_of_first_slot() == 0);
   }
+  SECTION("its owner by gossip, if that cannot vouch for it and the other copy was importing it") {
+    lost.copy(0).age_ms = 5'000;
+    lost.copy(0).arriving_slots = lost.copy(0).occupied_slots =
+        std::exchange(lost.copy(0).complete_slots, {});
+    lost.copy(1).arriving_slots = lost.copy(1).occupied_slots = SlotSet(1);
+    CHECK(lost.owner_of_first_slot() == 0);
+  }
   SECTION("its owner by gossip, if that has restarted with keys in it") {
     lost.copy(0).age_ms = 0;
     lost.copy(0).occupied_slots = std::exchange(lost.copy(0).complete_slots, {});
