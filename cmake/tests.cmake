@@ -78,7 +78,9 @@ if(VSWIM_MUTATIONS)
                 ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
   vswim_program(unit_destruction ${PROJECT_SOURCE_DIR}/tests/unit/core/test_destruction.cpp
                 ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
-  add_dependencies(label_mutations simulate unit_cutover unit_destruction)
+  vswim_program(unit_votes ${PROJECT_SOURCE_DIR}/tests/unit/sentinel/votes_test.cpp
+                ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_sentinel Catch2::Catch2WithMain)
+  add_dependencies(label_mutations simulate unit_cutover unit_destruction unit_votes)
 endif()
 
 foreach(folder fuzz model host compat platform)

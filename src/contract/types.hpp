@@ -76,6 +76,7 @@ struct JoinShard {  // CLUSTER REPLICATE
 struct RemoveFromShard {  // myself: land in a fresh shard of my own (CLUSTER REPLICATE NO ONE)
   Ticket ticket;
   NodeId node;
+  bool at_once = false;  // The old shard is being replaced, so its log need not agree.
 };
 struct UpdateGossip {
   Ticket ticket;

@@ -20,8 +20,8 @@ constexpr Duration seat_write_retry = milliseconds(5);
 constexpr Duration enter_limit = seconds(30);  // then the intent is undone
 }  // namespace
 
-void Provider::State::start_move(Instant now, std::optional<Ticket> ticket, const ShardId& target,
-                                 bool fresh) {
+void Provider::State::start_move(Instant now, std::optional<Ticket> ticket, const ShardId& target, bool fresh,
+                                 bool at_once) {
   const auto refuse = [&](contract::Outcome outcome, const char* text) {
     if (ticket) complete(*ticket, outcome, text);
   };
@@ -34,6 +34,7 @@ void Provider::State::start_move(Instant now, std::optional<Ticket> ticket, cons
   move->ticket = ticket;
   move->from = record.membership.shard;
   move->fresh = fresh;
+  move->unheard = at_once;
   move->may_close = own_seat() == nullptr || own_seat()->configuration().voters.size() <= 1;
   move->give_up = now + enter_limit;
   move->next_try = Instant::never();
@@ -62,7 +63,7 @@ void Provider::State::advance_move(Instant now) {
       move->step = PendingMove::Step::release;
       move->inner = inner_ticket();
       // Asked before the release, by which a leader ends its own majority.
-      move->unheard =
+      move->unheard |=
           seat != nullptr && !seat->has_majority_contact() &&
           (move->fresh || std::ranges::any_of(seat->configuration().voters, votes_in_other_region));
       move->next_try = now + (move->unheard ? unheard_limit : release_limit);

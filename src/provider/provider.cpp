@@ -142,7 +142,7 @@ void Provider::State::submit(Instant now, const contract::Operation& operation) 
                  },
                  [&](const contract::RemoveFromShard& remove) {
                    if (remove.node == record.node) {
-                     start_move(now, remove.ticket, rng.id<ShardId>(), true);
+                     start_move(now, remove.ticket, rng.id<ShardId>(), true, remove.at_once);
                    } else {
                      complete(remove.ticket, contract::Outcome::failed,
                               "only a node itself can leave its shard");

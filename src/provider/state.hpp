@@ -77,7 +77,7 @@ struct PendingMove {
   std::size_t attempt = 0;
   Instant next_try{};
   Instant give_up{};
-  bool unheard = false;  // no majority of the old shard was there when this node began to leave
+  bool unheard = false;  // The old shard is not asked, because it has no majority or is being replaced.
   bool left_old = false;
   Epoch epoch;
   std::string refusal;
@@ -409,7 +409,8 @@ struct Provider::State {
                        const gossip::Snapshot& snapshot, Departure departure);
 
   // ---- move.cpp
-  void start_move(Instant now, std::optional<Ticket> ticket, const ShardId& target, bool fresh);
+  void start_move(Instant now, std::optional<Ticket> ticket, const ShardId& target, bool fresh,
+                  bool at_once = false);
   void advance_move(Instant now);
   void finish_move(Instant now);
   void undo_move(Instant now, const std::string& reason);

@@ -69,7 +69,10 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
     gossip_.delete_register(intent_key(local_.self()));
     out_.warn("failover: TAKEOVER failed: " + done.text);
   };
-  uses_.rights.stand_aside(operations_.move_node(contract::RemoveFromShard{{}, local_.self()}, then));
+  // Until the new shard is announced, a primary of the old one could restart and accept writes.
+  const bool at_once = promotion && VSWIM_RULE(region_founds_at_once);
+  uses_.rights.stand_aside(
+      operations_.move_node(contract::RemoveFromShard{{}, local_.self(), at_once}, then));
 }
 
 void Founder::record(const Founding& founding) {

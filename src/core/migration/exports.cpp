@@ -8,6 +8,8 @@ namespace vswim::core {
 
 namespace {
 
+constexpr const char* replaced_target = "the target shard was replaced by a takeover";
+
 bool is_fenced_for(const SlotEntry& entry, const ShardId& target) {
   return entry.state == SlotState::fenced && entry.peer == target;
 }
@@ -83,6 +85,7 @@ void Exports::step_open(const JobId& id, const ExportRegister& reg, Job& job) {
       }).any())
     job.fail("slots of it are not this shard's any more");
   if (view_.members_of(reg.target).empty()) job.fail("the target shard is gone");
+  if (successor_of(local_, reg.target) && VSWIM_RULE(export_to_replaced_shard)) job.fail(replaced_target);
   if (!settings_.migration_obstacle.empty()) job.fail(settings_.migration_obstacle);
   if (job.puller.is_nil() && !local_.has_live_member(reg.target))
     job.fail("Unable to connect to target node: Connection refused, nobody of its shard is alive");
@@ -119,7 +122,7 @@ void Exports::step_fenced(const JobId& id, const ExportRegister& reg, Job& job) 
   const auto successor = successor_of(local_, reg.target);
   const auto* founding = successor ? local_.lineage.founding(*successor) : nullptr;
   if (founding != nullptr && (founding->slots & reg.slots).none() && operations_.may_follow(job.write)) {
-    job.fail("the target shard was replaced by a takeover");
+    job.fail(replaced_target);
     const auto reclaim = [&](Slot slot, const SlotEntry&) {
       return SlotEntry{SlotState::active, next_claim(local_.claim_seen(slot)), {}};
     };

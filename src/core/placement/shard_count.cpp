@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "core/failover/kinship.hpp"
 #include "core/placement/picture.hpp"
 
 namespace vswim::core {
@@ -53,7 +54,10 @@ std::set<ShardId> surplus_shards(const LocalNode& local, const Picture& picture)
   // A failed server counts only if it has a shard's data. Spares may have been removed for good without draining.
   const auto servers = std::ranges::count_if(local.view.members(), [&](const auto& entry) {
     const auto& [id, member] = entry;
-    const bool is_lost_spare = member.health == contract::Health::fail && !owners.contains(member.shard);
+    const bool was_promoted_away =
+        !local.region_of(id).empty() && successor_of(local, member.shard) && VSWIM_RULE(region_keeps_shards);
+    const bool is_lost_spare =
+        member.health == contract::Health::fail && !owners.contains(member.shard) && !was_promoted_away;
     return !is_lost_spare && !local.is_draining(id) && !local.says(id, &NodeInfo::arbiter);
   });
   const auto most =

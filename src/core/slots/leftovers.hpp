@@ -21,8 +21,8 @@ class Leftovers : Component {
   bool write(contract::Batch batch);
 
   Ticket write_;
-  ClaimNumber newest_promotion_ =
-      0;  // The log lists the leftovers of all promotions up to the one with this claim.
+  // The log lists the leftovers of all promotions up to the one with this claim.
+  ClaimNumber newest_promotion_ = 0;
 };
 
 // The text is empty unless leftover keys keep this shard from getting the slot.

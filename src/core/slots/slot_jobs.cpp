@@ -170,7 +170,7 @@ void SlotJobs::drop_lost_keys() {
   if (std::exchange(checked_in_, local_.shard()) != local_.shard() && lost.any()) {
     discarded_.report_keys(lost, count_keys(local_, lost),
                            local_.owner_of(slot_list(lost).front()).value_or(local_.shard()),
-                           "its data was older than the move of these slots");
+                           "its data was older than the move of these slots, or the move did not complete");
   }
   drop_slots(local_, out_, lost);
 }

@@ -147,6 +147,7 @@ void add_region_facts(const Components& c, Facts& facts) {
   facts.arriving_slots = slots.where([](const SlotEntry& one) {
     return one.state == SlotState::taking_over || one.state == SlotState::importing;
   });
+  facts.copied_slots = slots.where([](const SlotEntry& one) { return one.state == SlotState::taking_over; });
   facts.arriving_slots |= active & ~facts.complete_slots;
   if (const auto* yielded = yielded_founding(c.local)) facts.complete_slots = yielded->slots;
   if (c.local.primary_here) {

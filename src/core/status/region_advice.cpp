@@ -133,12 +133,13 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
 void warn_of_hidden_keys(const Shard& shard, std::vector<std::string>& warnings) {
   if (!is_serving(shard) || shard.primary()->facts->hidden_slots.none()) return;
   const Node& primary = *shard.primary();
-  warnings.push_back(
-      primary.address + " has keys in slots " + slots_shown(primary.facts->hidden_slots) +
-      ", which belong to another shard, so clients cannot read them. To restore such keys, list "
-      "them with CLUSTER GETKEYSINSLOT, and send them to the slot's owner with MIGRATE, without "
-      "REPLACE. To delete them, run " +
-      at(primary, "CLUSTER FLUSHSLOT <slot>"));
+  warnings.push_back(primary.address + " has keys in slots " + slots_shown(primary.facts->hidden_slots) +
+                     ", which belong to another shard. Clients cannot read them, and no reshard or "
+                     "rebalancing can move these slots to this server. SWIM.STATUS JSON lists all of the "
+                     "slots. To delete the keys, run " +
+                     at(primary, "CLUSTER FLUSHSLOT <slot>") +
+                     ". To restore keys that the owner lacks, list them with CLUSTER GETKEYSINSLOT, and send "
+                     "them to the owner with MIGRATE");
 }
 
 void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {

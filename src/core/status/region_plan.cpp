@@ -150,6 +150,11 @@ void assign_slots(const Cluster& cluster, Copies copies, const RegionMove& move,
     assign(shard, owned);
   }
   for (const auto& [shard, facts] : copies) assign(shard, facts->complete_slots);
+  SlotSet whole;  // The shards that get these have all of their keys.
+  for (const auto& [shard, facts] : copies) {
+    if (facts->age_ms != 0 && VSWIM_RULE(region_partial_import))
+      whole |= assigned.at(shard->id) & facts->complete_slots;
+  }
   moving |= left & survivors.hidden;
   for (const auto& [shard, facts] : copies) moving |= left & (facts->leaving_slots | facts->arriving_slots);
   left &= ~survivors.leaving | (survivors.emptied & ~survivors.arriving);
@@ -170,7 +175,7 @@ void assign_slots(const Cluster& cluster, Copies copies, const RegionMove& move,
     left &= ~only_here;
   }
   for (const auto& [shard, facts] : copies) assign(shard, facts->leaving_slots);
-  // A copy that cannot vouch for its own slots reports them as arriving, so gossip tells it from one that was importing them.
+  // A copy that cannot vouch for its own slots reports them as arriving, so the owner by gossip comes first.
   for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots & shard->slots);
   for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots);
   // A replica that has restarted does not see its log, so it is no sign of a move if only gossip knows its slots.
@@ -186,7 +191,8 @@ void assign_slots(const Cluster& cluster, Copies copies, const RegionMove& move,
     auto& change = *std::ranges::find(plan.changes, shard->id, &HomeChange::shard);
     change.slots = assigned.at(shard->id);
     // A copy of unknown age may be unable to read its log, which says which of its keys exist nowhere else.
-    if (facts->age_ms != 0) change.superseded = survivors.superseded & slots_in_use(*facts);
+    if (facts->age_ms != 0)
+      change.superseded = (survivors.superseded & slots_in_use(*facts)) | (whole & facts->copied_slots);
     change.ceded = ceded;
   }
 }

@@ -19,7 +19,7 @@ struct HomeChange {
   std::string description;
   bool has_keys = false;  // These two describe the copy of the successor.
   DataVersion version{};
-  // The successor deletes its keys in these slots, because surviving shards serve them.
+  // The successor deletes its keys in these slots, because other shards certainly have all of them.
   SlotSet superseded{};
   SlotsByShard ceded{};  // These surviving shards get these slots, because they have the only keys.
 };

@@ -34,7 +34,7 @@ struct Founding {
   std::uint32_t attempt =
       0;  // It is above that of each earlier takeover of the same shard that the founder knew of.
   std::uint64_t lowest_claim = 0;  // With regions, this orders takeovers that do not know of each other.
-  SlotSet superseded{};            // Other shards have newer data of these slots.
+  SlotSet superseded{};            // Other shards have the valid data of these slots.
   SlotsByShard ceded{};  // These surviving shards have the only keys of these slots, and claim them.
   friend bool operator==(const Founding&, const Founding&) = default;
 };

@@ -41,6 +41,8 @@ constexpr Term terms[] = {
      [](Setting& setting, const Words&) { setting.world.advises_witnesses = true; }},
     {{"serve without majority", "every node has swim.serve-without-majority"},
      [](Setting& setting, const Words&) { setting.world.serve_without_majority = true; }},
+    {{"rebalance", "every node has swim.rebalance, which takes effect with \"place servers\""},
+     [](Setting& setting, const Words&) { setting.world.rebalance = true; }},
     {{"one region", "every node has the same swim.region"},
      [](Setting& setting, const Words&) { setting.world.region = "east"; }},
     {{"append-only files",
