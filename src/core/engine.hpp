@@ -157,14 +157,21 @@ struct FeedReport {           // of a primary
   bool alone_counts = true;               // without any replica in sync everything is confirmed
 };
 
-// Keys per slot, kept exact by the engine; Core only reads.
 struct SlotUsage {  // of the commands about a slot
   std::uint64_t cpu_us = 0, bytes_in = 0, bytes_out = 0;
 };
 using SlotUsageTable = std::array<SlotUsage, slot_count>;
 
+// Keys per slot, kept exact by the engine; Core only reads.
 struct SlotKeyCounts {
-  std::array<std::uint32_t, slot_count> keys{};
+  using Counts = std::array<std::uint32_t, slot_count>;
+  Counts keys{};
+  Counts removals{};  // A counter changes whenever its slot may have lost a key.
+
+  void clear() {
+    keys.fill(0);
+    for (auto& count : removals) ++count;
+  }
 };
 
 }  // namespace vswim::core

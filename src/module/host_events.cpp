@@ -109,9 +109,9 @@ void Host::script_is_slow(Instant now) {
 }
 
 void Host::emptied() {
+  core_.distrust_copy(runtime::instant_now());
   if (policy_.counts_keys_by_slot) keys_.emptied();
   confirmations_.emptied();
-  core_.distrust_copy(runtime::instant_now());
   if (situation_.native_replica || situation_.loading) return;
   core_.on_emptied(runtime::instant_now());
   loop_.wake();

@@ -230,6 +230,7 @@ void Engine::set_key(const std::string& key, const std::optional<std::string>& v
     if (data_.insert_or_assign(key, *value).second) ++counts_->keys[slot];
   } else if (data_.erase(key) > 0) {
     --counts_->keys[slot];
+    ++counts_->removals[slot];
   }
 }
 
@@ -261,7 +262,7 @@ void Engine::take(const ReplicatedWrite& write) {
 
 void Engine::replace_data(DataSet data) {
   data_ = std::move(data);
-  counts_->keys.fill(0);
+  counts_->clear();
   for (const auto& [key, value] : data_) ++counts_->keys[core::key_slot(key)];
 }
 

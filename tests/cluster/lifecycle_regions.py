@@ -195,17 +195,11 @@ class RegionActions:
             shards = dict(self.copies.shards)
             successors = self.promote_from(region, self.servers.index(server))
             replaced = {shards.get(successor) for successor in successors}
-            # A successor keeps its shard if the quorum was outside of the frozen region.
-            kept = {attempt(successor, self.cluster, "MYSHARDID") for successor in successors}
         del self.region_losses[region]
         losers = [one for one in servers if shards.get(one) in replaced]
 
-        def has_given_way(loser):
-            shard = loser.call(self.cluster, "MYSHARDID")
-            return shard not in replaced or (shard in kept and loser.role() == "slave")
-
         def have_given_way():
-            return all(not one.alive() or has_given_way(one) for one in losers)
+            return all(not one.alive() or one.call(self.cluster, "MYSHARDID") not in replaced for one in losers)
 
         if not happens(have_given_way, PATIENCE_S * ATTEMPTS) and not self.disks.failed:
             self.findings.append(Finding("split_brain", f"not all of {losers} have given way", []))

@@ -378,11 +378,7 @@ def test_promote_needs_force_while_the_replica_still_receives_writes():
         cluster.wait_homes(east)
         with NumberedWriter(east, "key", east) as writer:
             writer.wait_for_writes()
-            ports = ", ".join(str(server.bus_port) for server in cluster)
-            for region in (east, cluster.west):
-                other = (cluster.west if region is east else east).place.address
-                for end in ("sport", "dport"):
-                    region.place.nft(f"add rule inet faults arriving ip saddr {other} th {end} {{ {ports} }} drop")
+            cluster.block_bus()
             wait_for_status(remote, "do not promote", "is still replicating from it")
             check_refusal(remote, PROMOTE, "seems to be running")
             writer.wait_for_writes()

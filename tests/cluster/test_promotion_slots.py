@@ -1,5 +1,7 @@
 #!/usr/bin/python3
 """What SWIM.REGION PROMOTE does with slots that were moving, or whose move a remote replica has missed."""
+import contextlib
+
 import pytest
 
 from expect import check_error
@@ -100,6 +102,44 @@ def test_the_only_copy_of_a_moved_slot_is_served_if_the_keepers_survive():
         move(source_copy, *PROMOTE)
         cluster.wait_homes(cluster.west, cluster.west)
         wait_until(lambda: source_copy.call("GET", tag_of(0)) == "old", "the only copy is served", LIMIT_S)
+
+
+@pytest.mark.parametrize("command", [("EVAL", "while true do end", 0), ("DEBUG", "SLEEP", LIMIT_S)], ids=["script", "sleep"])
+def test_the_only_copy_of_a_moved_slot_is_served_if_the_old_primary_is_stuck(command):
+    config = {"cluster-allow-replica-migration": "no", "busy-reply-threshold": 100, "enable-debug-command": "yes"}
+    with TwoRegions(2, 2, config) as cluster:
+        source, target, source_copy, target_copy = cluster
+        cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
+        write(source, [tag_of(0)])
+        write(target, [tag_of(SLOTS - 1)])
+        cluster.wait_replicated()
+        for copy in cluster.west:
+            stop_replicating(copy)
+        move_first_slot(source, target)
+        with contextlib.closing(source.connect()) as client:
+            client.send(command)
+            target.kill()
+            move(source_copy, *PROMOTE, "FORCE")
+            wait_until(lambda: source_copy.call("GET", tag_of(0)) == "old", "the only copy is served", LIMIT_S)
+            source.kill()
+
+
+def test_the_reply_lists_only_the_slot_that_has_moved_while_the_bus_was_blocked():
+    with TwoRegions(2, 2, {"cluster-allow-replica-migration": "no"}) as cluster:
+        source, target, source_copy, target_copy = cluster
+        cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
+        write(source, [tag_of(0)])
+        cluster.block_bus()
+        cluster.wait_partition_noticed()
+        write(source, [tag_of(1)])
+        write(target, [tag_of(SLOTS - 1)])
+        move_first_slot(source, target)
+        wait_until(lambda: [copy.call("DBSIZE") for copy in cluster.west] == [1, 2], "the copies have the keys", LIMIT_S)
+        for server in cluster.east:
+            server.lose()
+        reply = move(source_copy, *PROMOTE)
+        check("Slots 0 may have been moving" in reply, reply)
+        wait_until(lambda: target_copy.call("GET", tag_of(0)) == "old", "the moved key is served", LIMIT_S)
 
 
 def test_the_reply_lists_a_slot_whose_migration_only_a_surviving_shard_knows_of():

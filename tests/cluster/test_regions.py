@@ -231,6 +231,8 @@ def test_only_a_forced_promotion_deposes_a_busy_primary():
         equal(remote.role(), "slave", "the role of the remote replica")
         move(remote, *PROMOTE, "FORCE")
         wait_until(lambda: remote.call("SET", "key", "value"), "a write in west", LIMIT_S)
+        primary.call("SCRIPT", "KILL")
+        cluster.wait_homes(cluster.west)
         client.close()
 
 

@@ -114,6 +114,13 @@ class TwoRegions(Cluster):
         for here, there in self._directions:
             here.nft(f"add element inet faults cut {{ {there.address} . {here.address} }}")
 
+    def block_bus(self):
+        """Only replication still crosses the link."""
+        ports = ", ".join(str(server.bus_port) for server in self)
+        for here, there in self._directions:
+            for end in ("sport", "dport"):
+                here.nft(f"add rule inet faults arriving ip saddr {there.address} th {end} {{ {ports} }} drop")
+
     def restore(self):
         for here, _ in self._directions:
             here.nft("flush set inet faults cut")

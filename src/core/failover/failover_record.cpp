@@ -3,7 +3,6 @@
 namespace vswim::core {
 
 std::string FailoverRecord::cause(const NodeId& predecessor) const {
-  if (manual_.is_promotion()) return "SWIM.REGION PROMOTE";
   if (manual_.mode())
     return manual_.mode() == ManualFailover::Mode::planned ? "CLUSTER FAILOVER" : "CLUSTER FAILOVER FORCE";
   if (log_.primaryship()->handed_over_by == predecessor) return "it shut down";

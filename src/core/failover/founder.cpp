@@ -69,6 +69,9 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
     gossip_.delete_register(intent_key(local_.self()));
     out_.warn("failover: TAKEOVER failed: " + done.text);
   };
+  // A primary that is stuck in a script does not notice the new shard, but it loses its lease if it leaves a log entry unapplied.
+  if (promotion && local_.leased() && VSWIM_RULE(region_ends_old_lease))
+    operations_.write_log({local_.log_write("promoted", local_.self().hex())});
   // Until the new shard is announced, a primary of the old one could restart and accept writes.
   const bool at_once = promotion && VSWIM_RULE(region_founds_at_once);
   uses_.rights.stand_aside(

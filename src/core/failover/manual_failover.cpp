@@ -108,7 +108,8 @@ void ManualFailover::on_message(const NodeId& from, const FailoverWish& request)
   if (attempt_) out_.ask_for_facts(attempt_->primary);
 }
 
-// The request is repeated, so it must not start a second takeover.
+// The request is repeated, so it must not start a second takeover. Unlike TAKEOVER, a promotion does not try the old log first. That
+// log may record migrations that the chosen copy has missed, and only a new shard starts with the slots that the promotion has planned.
 void ManualFailover::on_message(const NodeId& from, const PromotionRequest& request) {
   if (view_.member(from) == nullptr || request.shard != local_.shard() || mode() == Mode::takeover) return;
   if (operations_.is_moving_node() || replaced_shards(local_).contains(local_.shard())) return;
@@ -117,11 +118,9 @@ void ManualFailover::on_message(const NodeId& from, const PromotionRequest& requ
         NoteLevel::info,
         "promotion: this server no longer has the copy for which it was chosen; repeat the command");
   const auto reply = start(Mode::takeover);
-  if (mode() == Mode::takeover) {
-    attempt_->promotion = request;
-    // The sender has just tried to reach the lost region, so the time that has passed without a lease counts.
-    attempt_->phase =
-        Forcing{std::min(now_, uses_.kinship.leaseless_since()) + time_for_a_majority(settings_)};
+  if (mode() == Mode::takeover && VSWIM_RULE(region_new_shard)) {
+    attempt_.reset();
+    uses_.founder.found(true, request);
   }
   if (const auto error = reply_error(reply); !error.empty())
     out_.note(NoteLevel::info, "promotion: " + std::string(error));
@@ -204,15 +203,6 @@ bool ManualFailover::majority_is_silent() const {
          clock_.due(since + settings_.lease_ttl);
 }
 
-// The old log may still have a quorum, for example through the keepers of dead servers. But it may also record migrations that the
-// chosen copy has missed, and only a new shard starts with the slots that the promotion has planned.
-bool ManualFailover::needs_new_shard() const {
-  const auto* primary = view_.member(attempt_->primary);
-  const bool primary_runs = primary != nullptr && primary->health == contract::Health::ok;
-  return attempt_->promotion && !attempt_->promotion->slots.all() && !primary_runs &&
-         VSWIM_RULE(region_new_shard);
-}
-
 void ManualFailover::end(const char* warning) {
   out_.warn(warning);
   attempt_.reset();
@@ -227,9 +217,9 @@ void ManualFailover::step() {
   if (!is_alone && (!log_.primaryship() || log_.primaryship()->node != attempt_->primary))
     return local_.is_replica_role() ? end("failover: another node became primary meanwhile")
                                     : attempt_.reset();
-  if (mode() == Mode::takeover &&
-      (needs_new_shard() || majority_is_silent() || clock_.due(attempt_->deadline))) {
-    return uses_.founder.found(true, std::exchange(attempt_, std::nullopt)->promotion);
+  if (mode() == Mode::takeover && (majority_is_silent() || clock_.due(attempt_->deadline))) {
+    attempt_.reset();
+    return uses_.founder.found(true);
   }
   if (is_alone) return;
   if (clock_.due(attempt_->deadline)) return end("failover: the manual failover timed out, nothing changed");

@@ -30,7 +30,6 @@ class ManualFailover : Component {
   void reset() { attempt_.reset(); }
 
   std::optional<Mode> mode() const;  // There is none unless an attempt is under way.
-  bool is_promotion() const { return attempt_ && attempt_->promotion; }  // SWIM.REGION PROMOTE has begun it.
   // This is true in the first turn as a primary that a user has chosen. As in a native cluster, open slot migrations end then.
   bool was_chosen_by_user() const { return was_chosen_by_user_; }
 
@@ -49,12 +48,10 @@ class ManualFailover : Component {
     Instant deadline;
     std::variant<Requesting, Proposing, Forcing> phase;
     Instant next_check{};
-    std::optional<PromotionRequest> promotion{};
   };
   Reply take_over_alone();
   bool is_awaiting_offer() const;
   bool majority_is_silent() const;
-  bool needs_new_shard() const;
   void catch_up(Requesting& requesting);
   void propose(contract::Batch more = {});
   void on_proposed(const contract::Completed& done);

@@ -111,7 +111,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"leaving", &Facts::leaving_slots, all_slots},
                             Field{"arriving", &Facts::arriving_slots, all_slots},
                             Field{"occupied", &Facts::occupied_slots, all_slots},
-                            Field{"hidden", &Facts::hidden_slots, all_slots},
+                            Field{"leftover", &Facts::leftover_slots, all_slots},
                             Field{"unchanged", &Facts::unchanged_ms, number()},
                             Field{"home", &Facts::home, word, Rule::lenient},
                             Field{"copy", &Facts::has_copy, flag()},

@@ -109,8 +109,8 @@ SlotSet LocalNode::slots_of(const ShardId& of) const {
   return slots;
 }
 
-std::map<ShardId, SlotSet> LocalNode::slots_by_shard() const {
-  std::map<ShardId, SlotSet> slots;
+SlotsByShard LocalNode::slots_by_shard() const {
+  SlotsByShard slots;
   for (const auto& range : table.stretches) {
     if (const auto owner = owner_of(range.first)) add_range(slots[*owner], range);
   }

@@ -135,7 +135,7 @@ struct LocalNode {
   // ---- slots ----
   std::optional<ShardId> owner_of(Slot slot) const;  // These five go by the routing table.
   SlotSet slots_of(const ShardId& of) const;
-  std::map<ShardId, SlotSet> slots_by_shard() const;
+  SlotsByShard slots_by_shard() const;
   std::set<ShardId> shards_with_slots() const;
   bool every_slot_has_owner() const;
   bool cluster_has_slots() const;  // This is also true when they have only been dealt.

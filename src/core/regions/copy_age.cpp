@@ -37,7 +37,7 @@ void CopyAge::on_message(const NodeId& from, const PositionResponse& response) {
 
 void CopyAge::distrust(Instant now) {
   if (!s_ || !VSWIM_RULE(region_age_unleased)) return;
-  s_->unproven.set();
+  if (!s_->removals) s_->removals = local_.counts.removals;
   s_->unproven_at = now;
   bound_.until = Instant::long_ago();
 }
@@ -70,11 +70,26 @@ void CopyAge::step() {
   watch_slots();
   request_position();
   if (engine_.is_linked()) s_->meter.on_progress(source::stream_position(engine_.history, engine_.offset));
-  if (s_->meter.complete_at() > s_->unproven_at) s_->unproven.reset();
-  bound_.slots = s_->active & ~s_->unproven;
+  if (s_->meter.complete_at() > s_->unproven_at) {
+    s_->unproven.reset();
+    s_->removals.reset();
+  }
+  bound_.slots = s_->removals ? SlotSet{} : s_->active & ~s_->unproven;
   bound_.until = bound_.slots.none()
                      ? Instant::long_ago()
                      : s_->meter.complete_at() + settings_.replica_max_age.scaled_ppm(-clock_error_ppm);
+}
+
+SlotSet CopyAge::complete_slots() const {
+  if (!s_) return {};
+  SlotSet slots = s_->active & ~s_->unproven;
+  if (!s_->removals) return slots;
+  if (!VSWIM_RULE(region_intact_slots)) return {};
+  for (Slot slot = 0; slot < slot_count; ++slot) {
+    if (local_.counts.removals[slot] != (*s_->removals)[slot] && VSWIM_RULE(region_removed_keys))
+      slots.reset(slot);
+  }
+  return slots;
 }
 
 std::optional<Duration> CopyAge::age() const {

@@ -2,7 +2,8 @@
 // that setting, or in a remote region.
 //
 // The age holds for the slots that have been this shard's since before the measurement. Keys of a slot leave only after every replica
-// with a lease has seen that in the log. A replica without a lease may miss it, so any write that it then applies voids the age.
+// with a lease has seen that in the log. A replica without a lease may miss it. So after it has applied a write, it serves no bounded
+// reads until it has measured its age again. For a promotion, the age still holds for the slots in which no key has been deleted.
 #pragma once
 
 #include "core/node/lag_meter.hpp"
@@ -20,7 +21,7 @@ class CopyAge : Component {
   void reset() { s_.reset(); }
 
   std::optional<Duration> age() const;  // It allows for a slow clock.
-  const SlotSet& complete_slots() const { return bound_.slots; }
+  SlotSet complete_slots() const;       // The age holds for these.
 
  private:
   void request_position();
@@ -35,6 +36,8 @@ class CopyAge : Component {
     std::vector<ClaimNumber> claims = std::vector<ClaimNumber>(slot_count);
     SlotSet unproven{};  // They count again once the copy is complete as of a later time than this:
     Instant unproven_at = Instant::never();
+    // These were the removal counts before the first write without a lease. They are dropped together with `unproven`.
+    std::optional<SlotKeyCounts::Counts> removals{};
   };
   ReadBound& bound_;
   std::optional<Measurement> s_;

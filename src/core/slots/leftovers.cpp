@@ -72,8 +72,7 @@ bool Leftovers::write(contract::Batch batch) {
 }
 
 std::string refusal_for_leftovers(const LocalNode& local, Slot slot) {
-  const bool has_leftovers =
-      local.log.leftover()[slot] && is_unused(local.log.slots().at(slot)) && local.counts.keys[slot] > 0;
+  const bool has_leftovers = local.table.leftover[slot] && local.counts.keys[slot] > 0;
   if (!has_leftovers || !local.owner_of(slot) || !VSWIM_RULE(region_leftover_refusal)) return "";
   return "ERR Slot " + std::to_string(slot) +
          " has keys here that a promotion has left behind, and clients may have deleted them since. Move or "

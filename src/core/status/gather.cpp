@@ -126,12 +126,21 @@ void add_shared_facts(const Components& c, Facts& facts) {
   facts.ignores_managed_users = c.local.settings.ignores_managed_users;
 }
 
-SlotSet slots_with_hidden_keys(const LocalNode& local) {
+SlotSet slots_with_leftover_keys(const LocalNode& local) {
   SlotSet of_others;
   for (const auto& [shard, slots] : local.slots_by_shard()) {
     if (shard != local.shard()) of_others |= slots;
   }
   return with_keys(local, of_others & local.log.slots().where(is_unused));
+}
+
+SlotsByShard slots_taken_over(const LocalNode& local) {
+  SlotsByShard taken;
+  for (const auto& [successor, founding] : local.lineage.foundings()) {
+    taken[successor] |= founding.slots;
+    for (const auto& [survivor, slots] : founding.ceded) taken[survivor] |= slots;
+  }
+  return taken;
 }
 
 void add_region_facts(const Components& c, Facts& facts) {
@@ -155,7 +164,7 @@ void add_region_facts(const Components& c, Facts& facts) {
         slots.where([](const SlotEntry& one) { return one.state == SlotState::migrating; });
     facts.emptied_slots = migrating & ~with_keys(c.local, migrating);
     facts.occupied_slots = with_keys(c.local, slots.where(moves_key_by_key) & ~migrating);
-    if (VSWIM_RULE(region_hidden_keys)) facts.hidden_slots = slots_with_hidden_keys(c.local);
+    if (VSWIM_RULE(region_hidden_keys)) facts.leftover_slots = slots_with_leftover_keys(c.local);
   } else {
     facts.occupied_slots = with_keys(c.local, ~facts.complete_slots & ~c.local.table.leftover);
   }
@@ -352,7 +361,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     cluster.forms_with = grants_needed(static_cast<std::size_t>(c.local.settings.shards),
                                        static_cast<std::size_t>(c.local.settings.replicas), known);
   }
-  auto slots = c.local.slots_by_shard();
+  auto slots = c.local.slots_by_shard(), taken_over = slots_taken_over(c.local);
   const auto replaced = replaced_shards(c.local);
   for (const auto& [id, members] : c.local.view.shards()) {
     Shard shard;
@@ -360,10 +369,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     shard.slots = slots[id];
     shard.successor = successor_of(c.local, id);
     shard.is_replaced = replaced.contains(id);
-    if (const auto* founding = c.local.lineage.founding(id)) shard.taken_over = founding->slots;
-    for (const auto& [successor, founding] : c.local.lineage.foundings()) {
-      if (founding.ceded.contains(id)) shard.taken_over |= founding.ceded.at(id);
-    }
+    shard.taken_over = taken_over[id];
     const auto primary = c.local.view.primary_of(id);
     shard.has_primary = primary.has_value();
     for (const auto& member : members)

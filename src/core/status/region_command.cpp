@@ -267,11 +267,9 @@ void RegionCommand::step() {
   if (now_ > attempt_->planned_at + request_time || !clock_.every(request_interval, attempt_->next_request))
     return;
   for (const auto& change : attempt_->open) {
-    if (change.slots) {
-      out_.send(change.successor,
-                PromotionRequest{change.shard, *change.slots,
-                                 static_cast<std::uint64_t>(local_.unix_ms(attempt_->planned_at)),
-                                 change.has_keys, change.version, change.superseded, change.ceded});
+    if (auto request = change.takeover) {
+      request->unix_ms = static_cast<std::uint64_t>(local_.unix_ms(attempt_->planned_at));
+      out_.send(change.successor, std::move(*request));
     } else if (const auto primary = local_.view.primary_of(change.shard);
                !primary || local_.region_of(*primary) != attempt_->move.to) {
       out_.send(change.successor, FailoverWish{change.shard});

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <map>
 #include <set>
 #include <utility>
 
@@ -13,6 +12,7 @@
 #include "core/status/module_warnings.hpp"
 #include "core/status/refusal_text.hpp"
 #include "core/status/region_advice.hpp"
+#include "core/status/slot_assignment.hpp"
 
 namespace vswim::core::status {
 
@@ -59,142 +59,6 @@ bool has_slots(const Shard& shard) {
   return shard.slots.any() || std::ranges::any_of(shard.nodes, [](const Node& node) {
            return node.facts && (node.facts->complete_slots | node.facts->leaving_slots).any();
          });
-}
-
-using Copies = std::vector<std::pair<const Shard*, const Facts*>>;
-
-// This is what the shards that continue as they are have of the slots.
-struct Survivors {
-  std::size_t count = 0;
-  SlotSet kept;        // They keep these, whatever a copy says.
-  SlotSet superseded;  // Of these, they certainly have newer data than any copy.
-  SlotSet leaving, arriving, emptied, hidden;
-  SlotsByShard offered;  // They have keys in these, and would take them.
-};
-
-// Leftover keys count only while the region that their promotion has replaced has not returned. After that, the owner of their
-// slots has served again, and clients may have deleted those keys.
-bool is_from_earlier_step(const Cluster& cluster, const Shard& promoted, const std::string& lost_region) {
-  return std::ranges::any_of(cluster.shards, [&](const Shard& old) {
-    return old.successor == promoted.id && std::ranges::count(old.nodes, lost_region, &Node::region) > 0;
-  });
-}
-
-Survivors survivors_of(const Cluster& cluster, const Copies& copies, const std::string& lost_region) {
-  Survivors survivors;
-  for (const auto& shard : cluster.shards) {
-    if (std::ranges::count(copies, &shard, &Copies::value_type::first) > 0) continue;
-    survivors.count += shard.nodes.front().arbiter ? 0 : 1;
-    if (!is_serving(shard) || shard.home.empty()) {
-      survivors.kept |= shard.slots;
-      continue;
-    }
-    const Facts& facts = *shard.primary()->facts;
-    const SlotSet in_doubt = VSWIM_RULE(region_leftover_may_be_newer) ? shard.taken_over : SlotSet{};
-    survivors.kept |= facts.complete_slots;
-    survivors.leaving |= facts.leaving_slots;
-    survivors.arriving |= facts.arriving_slots;
-    survivors.hidden |= facts.hidden_slots;
-    if (shard.successor) continue;
-    survivors.superseded |= facts.complete_slots & ~in_doubt;
-    survivors.emptied |= facts.emptied_slots;
-    survivors.offered[shard.id] = facts.occupied_slots;
-    if (is_from_earlier_step(cluster, shard, lost_region) && VSWIM_RULE(region_ceded_slots))
-      survivors.offered[shard.id] |= facts.hidden_slots;
-  }
-  return survivors;
-}
-
-SlotSet occupied_once(const Copies& copies, SlotsByShard occupied) {
-  for (const auto& [shard, facts] : copies) occupied[shard->id] = facts->occupied_slots;
-  SlotSet once, twice;
-  for (const auto& [shard, slots] : occupied) {
-    twice |= once & slots;
-    once |= slots;
-  }
-  return once & ~twice;
-}
-
-// Returns the slots in which the copy has keys, or that its log mentions.
-SlotSet slots_in_use(const Facts& facts) {
-  return facts.complete_slots | facts.leaving_slots | facts.arriving_slots | facts.occupied_slots;
-}
-
-SlotSet in_use_by_others(const Copies& copies, const Shard* own) {
-  SlotSet slots;
-  for (const auto& [shard, facts] : copies) {
-    if (shard != own) slots |= slots_in_use(*facts);
-  }
-  return slots;
-}
-
-// The copies are from different moments, so two of them may have a slot that was moving, or none. Each slot goes to the shard with
-// the best evidence, and among those to the most recent copy. A shard that continues as it is keeps the slots that it has.
-void assign_slots(const Cluster& cluster, Copies copies, const RegionMove& move, RegionPlan& plan) {
-  const Survivors survivors = survivors_of(cluster, copies, move.from);
-  // If both ends of a migration have survived, it does not concern the promotion.
-  SlotSet left = ~survivors.kept, moving = survivors.leaving ^ survivors.arriving;
-  std::ranges::stable_sort(copies, {}, [](const auto& copy) {
-    return copy.second->age_ms == 0 ? UINT64_MAX : copy.second->age_ms;
-  });
-  std::map<ShardId, SlotSet> assigned;
-  const auto assign = [&](const Shard* shard, const SlotSet& slots) {
-    assigned[shard->id] |= slots & left;
-    if (VSWIM_RULE(region_promoted_slots)) left &= ~slots;
-  };
-  // A copy of unknown age may have restarted, and then cannot read its log. It keeps a slot if gossip and its keys agree.
-  for (const auto& [shard, facts] : copies) {
-    if (facts->age_ms != 0 || !VSWIM_RULE(region_restarted_owner)) continue;
-    const SlotSet owned = left & shard->slots & facts->occupied_slots;
-    moving |= owned & in_use_by_others(copies, shard);
-    assign(shard, owned);
-  }
-  for (const auto& [shard, facts] : copies) assign(shard, facts->complete_slots);
-  SlotSet whole;  // The shards that get these have all of their keys.
-  for (const auto& [shard, facts] : copies) {
-    if (facts->age_ms != 0 && VSWIM_RULE(region_partial_import))
-      whole |= assigned.at(shard->id) & facts->complete_slots;
-  }
-  moving |= left & survivors.hidden;
-  for (const auto& [shard, facts] : copies) moving |= left & (facts->leaving_slots | facts->arriving_slots);
-  left &= ~survivors.leaving | (survivors.emptied & ~survivors.arriving);
-  // Replication may have moved the keys of a slot after the shard logs were cut off.
-  const SlotSet unambiguous =
-      VSWIM_RULE(region_slot_follows_keys) ? occupied_once(copies, survivors.offered) : SlotSet{};
-  for (const auto& [shard, facts] : copies) {
-    const SlotSet only_here = left & unambiguous & facts->occupied_slots;
-    moving |= facts->age_ms != 0 ? only_here : only_here & ~shard->slots;
-    assign(shard, only_here);
-  }
-  left &= ~survivors.leaving;
-  SlotsByShard ceded;
-  for (const auto& [shard, slots] : survivors.offered) {
-    const SlotSet only_here = left & unambiguous & slots;
-    if (only_here.any()) ceded[shard] = only_here;
-    moving |= only_here;
-    left &= ~only_here;
-  }
-  for (const auto& [shard, facts] : copies) assign(shard, facts->leaving_slots);
-  // A copy that cannot vouch for its own slots reports them as arriving, so the owner by gossip comes first.
-  for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots & shard->slots);
-  for (const auto& [shard, facts] : copies) assign(shard, facts->arriving_slots);
-  // A replica that has restarted does not see its log, so it is no sign of a move if only gossip knows its slots.
-  for (const auto& [shard, facts] : copies) {
-    if (facts->age_ms != 0) moving |= left & shard->slots;
-    assign(shard, shard->slots);
-  }
-  // A replica that has applied writes without a lease doubts all its slots, but they cannot have moved if there is no other shard.
-  // A shard without slots counts, because it may just have given them away.
-  if (!cluster.policy.has_one_shard && (copies.size() + survivors.count > 1 || !moving.all()))
-    plan.moving_slots = moving;
-  for (const auto& [shard, facts] : copies) {
-    auto& change = *std::ranges::find(plan.changes, shard->id, &HomeChange::shard);
-    change.slots = assigned.at(shard->id);
-    // A copy of unknown age may be unable to read its log, which says which of its keys exist nowhere else.
-    if (facts->age_ms != 0)
-      change.superseded = (survivors.superseded & slots_in_use(*facts)) | (whole & facts->copied_slots);
-    change.ceded = ceded;
-  }
 }
 
 // A region that is lost during a switchover may still have had the votes. And after restarts, nobody may know the home any more.
@@ -379,17 +243,13 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
       continue;
     }
     const Facts& facts = *successor->facts;
-    plan.changes.push_back({shard.id,
-                            successor->id,
-                            {},
-                            about_shard(describe_move(shard, *successor, takes_over)),
-                            facts.keys > 0,
-                            facts.version});
+    plan.changes.push_back(
+        {shard.id, successor->id, about_shard(describe_move(shard, *successor, takes_over))});
     if (facts.would_evict) plan.losses.push_back(about_shard(problem_as_primary(*successor)));
     if (!takes_over) continue;
     for (const auto& loss : avoidable_losses(shard, *successor, move))
       plan.losses.push_back(about_shard(loss));
-    copies.emplace_back(&shard, &facts);
+    copies.push_back({&shard, &facts});
     plan.age_ms =
         plan.age_ms && facts.age_ms != 0 ? std::optional(std::max(*plan.age_ms, facts.age_ms)) : std::nullopt;
   }
@@ -401,7 +261,13 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
           " has no primary that answers and serves (start it, or try again when it serves), so the promotion "
           "may take back slots that have recently moved there, and discard their newer keys");
   }
-  assign_slots(cluster, std::move(copies), move, plan);
+  auto slots = assign_slots(cluster, copies, move.from);
+  for (const auto& [shard, facts] : copies) {
+    std::ranges::find(plan.changes, shard->id, &HomeChange::shard)->takeover =
+        PromotionRequest{shard->id,      slots.promoted.at(shard->id), 0,          facts->keys > 0,
+                         facts->version, slots.superseded[shard->id],  slots.ceded};
+  }
+  if (!cluster.policy.has_one_shard) plan.moving_slots = slots.moving;
   return plan;
 }
 

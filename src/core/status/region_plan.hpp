@@ -1,6 +1,7 @@
 // Chooses the servers that take over when the homes of shards move to another region. These are pure functions of a status.
 #pragma once
 
+#include "core/messages/core_messages.hpp"
 #include "core/status/cluster_status.hpp"
 
 namespace vswim::core::status {
@@ -15,13 +16,8 @@ struct RegionMove {
 struct HomeChange {
   ShardId shard;
   NodeId successor;
-  std::optional<SlotSet> slots;  // of a takeover. Without them, the primary hands over.
   std::string description;
-  bool has_keys = false;  // These two describe the copy of the successor.
-  DataVersion version{};
-  // The successor deletes its keys in these slots, because other shards certainly have all of them.
-  SlotSet superseded{};
-  SlotsByShard ceded{};  // These surviving shards get these slots, because they have the only keys.
+  std::optional<PromotionRequest> takeover{};  // Without it, the primary hands over.
 };
 
 struct RegionPlan {

@@ -20,17 +20,19 @@ class SlotCounters {
     ++all_;
   }
   void removed(core::Slot slot, std::uint64_t keys = 1) {
+    ++counts_.removals[slot];
     auto& count = counts_.keys[slot];
     if (!guessed_[slot]) count -= static_cast<std::uint32_t>(std::min<std::uint64_t>(keys, count));
     all_ -= std::min(keys, all_);
   }
   void clear() {
-    counts_.keys.fill(0);
+    counts_.clear();
     all_ = 0;
     guessed_.reset();
   }
   // Nobody has counted these. No slot seems empty until it is known to be.
   void guess(std::uint64_t all) {
+    counts_.clear();
     counts_.keys.fill(static_cast<std::uint32_t>(all / core::slot_count) + 1);
     all_ = all;
     guessed_.set();

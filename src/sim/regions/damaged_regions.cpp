@@ -64,6 +64,9 @@ void RegionsRun::promote_after_unlogged_move(NodeIndex primary) {
   move_slot(ledger_.any_slot());
   cluster_.run_for(seconds(15));
   for (const auto node : sides_[lost]) cluster_.crash(node);
+  const auto reply = cluster_.call(any_of(sides_[to]), {"REGION", "PROMOTE", "FROM", region_names[lost]});
+  if (moving_slots_in(reply.value_or("")).count() > 1)
+    violate("I37", "a promotion has listed slots that did not move");
   if (!promote_until_served(to) || !settle("a promotion after a slot migration")) return;
   ledger_.expect_writes(began_, before_move, "a promotion after a slot migration");
   ledger_.checks_reads = true;
@@ -88,10 +91,15 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
   move_slot(slot);
   cluster_.run_for(up_to(seconds(20)));
   if (rng_.below(2) == 0) open_slot(ledger_.any_slot());
-  const bool keepers_survive = rng_.below(2) == 0;
+  enum class Fate : std::uint8_t { machines_fail, keepers_survive, primaries_are_stuck };
+  const auto fate = static_cast<Fate>(rng_.below(3));
   for (const auto node : sides_[lost]) {
+    if (fate == Fate::primaries_are_stuck) {
+      if (cluster_.serves(node)) cluster_.node(node).run_script(seconds(45));
+      continue;
+    }
     cluster_.crash(node);
-    if (!keepers_survive) continue;
+    if (fate == Fate::machines_fail) continue;
     cluster_.node(node).say_last_words(milliseconds(1));
     cluster_.node(node).stand_in(milliseconds(40));
   }
@@ -102,6 +110,10 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
     cluster_.restart(node);
   }
   cluster_.run_for(seconds(5) + up_to(seconds(10)));
+  if (fate == Fate::primaries_are_stuck) {
+    promote_with_force_if_needed(any_of(sides_[to]), lost);
+    cluster_.run_for(seconds(15));
+  }
   if (!promote_until_served(to) || !settle("a promotion after a missed migration")) return;
   ledger_.expect_writes(began_, replicated, "a promotion after a missed migration");
   close_open_slots();

@@ -15,6 +15,10 @@ std::string_view word_after(std::string_view text, std::string_view start) {
 
 }  // namespace
 
+core::SlotSet RegionsRun::moving_slots_in(std::string_view reply) {
+  return core::parse_slot_list(word_after(reply, "Slots ")).value_or(core::SlotSet{});
+}
+
 // Large gossip goes to only three servers, which may all be in the lost region.
 void RegionsRun::repeat_while_news_is_late(const std::vector<std::string>& command, Region to) {
   cluster_.network().set_tap([](const Parcel& parcel) { return !parcel.stream; });
@@ -60,8 +64,7 @@ void RegionsRun::promote(NodeIndex primary) {
   if (served_slots(sides_[to]) > core::slot_count) violate("I20", "two promoted shards serve the same slot");
   cluster_.run_for(up_to(seconds(5)));
   if (!settle("a promotion")) return;
-  ledger_.expect_writes(began_, since, "a promotion",
-                        core::parse_slot_list(word_after(reply, "Slots ")).value_or(core::SlotSet{}));
+  ledger_.expect_writes(began_, since, "a promotion", moving_slots_in(reply));
   cluster_.run_for(seconds(1));
   ledger_.checks_reads = true;
 }

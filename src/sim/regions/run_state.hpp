@@ -64,6 +64,7 @@ class RegionsRun {
   void restart_home(NodeIndex primary);
 
   // promotions.cpp
+  static core::SlotSet moving_slots_in(std::string_view reply);
   void repeat_while_news_is_late(const std::vector<std::string>& command, Region to);
   void promote(NodeIndex primary);
   void repeat_promotion(NodeIndex primary);

@@ -65,6 +65,7 @@ class Actor {
   void restart(const Words& words);
   void move(const Words& words);
   void pause(const Words& words);
+  void run_script(const Words& words);
   void stop(const Words& words);
   void resume(const Words& words);
   void stall(const Words& words);

@@ -105,6 +105,11 @@ void Actor::pause(const Words& words) {
   puzzled(words);
 }
 
+void Actor::run_script(const Words& words) {
+  if (words.size() != 3) puzzled(words);
+  cluster_.node(node(words[1])).run_script(duration_of(words[2]));
+}
+
 void Actor::stop(const Words& words) {
   const bool unheard = words.size() == 5 && words[3] == "unheard";
   if (words.size() != 3 && !unheard) puzzled(words);

@@ -51,6 +51,8 @@ std::span<const Actor::Verb> Actor::verbs() {
        &Actor::call},
 
       {{"pause main|node <node> <duration>", "one of its threads stands still"}, &Actor::pause},
+      {{"script <node> <duration>", "its main thread runs a script, during which the server keeps its lease"},
+       &Actor::run_script},
       {{"stop <node> <duration> [unheard <duration>]",
         "both do; unheard: its server goes on, and asks its primary for a sync, so much sooner than others "
         "hear "

@@ -38,8 +38,8 @@ struct LostEast {
   std::size_t owner_of_first_slot() const {
     const auto changes = plan().changes;
     REQUIRE(changes.size() == 2);
-    REQUIRE((*changes[0].slots ^ *changes[1].slots).all());
-    return changes[0].slots->test(0) ? 0 : 1;
+    REQUIRE((changes[0].takeover->slots ^ changes[1].takeover->slots).all());
+    return changes[0].takeover->slots.test(0) ? 0 : 1;
   }
   Cluster status;
 };
