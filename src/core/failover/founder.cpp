@@ -37,7 +37,7 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
   const SlotSet slots = cutover::was_demoted(local_) ? SlotSet{} : promotion ? promotion->slots : known_slots;
   const auto text =
       "this node creates a new shard with the " + std::to_string(slots.count()) + " slots of the old one. ";
-  out_.warn(by_user ? "failover: TAKEOVER without a majority: " + text +
+  out_.warn(by_user ? (promotion ? "promotion: " : "failover: TAKEOVER without a majority: ") + text +
                           "Servers of the old shard that return become its replicas, and writes that only "
                           "they have are lost"
                     : "failover: no majority, and swim.serve-without-majority is set: " + text +

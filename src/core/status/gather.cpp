@@ -149,7 +149,9 @@ void add_region_facts(const Components& c, Facts& facts) {
   if (c.local.settings.region.empty()) return;
   const auto& slots = c.local.log.slots();
   const auto active = slots.where([](const SlotEntry& one) { return one.state == SlotState::active; });
-  facts.complete_slots = age ? c.copy_age.complete_slots() : active;
+  // A replica of unknown age may have seen a slot arrive in the log, but not its keys.
+  const bool trusts_log = c.local.primary_here || !VSWIM_RULE(region_unreceived_slots);
+  facts.complete_slots = age ? c.copy_age.complete_slots() : trusts_log ? active : with_keys(c.local, active);
   facts.leaving_slots = slots.where([](const SlotEntry& one) {
     return one.state == SlotState::fenced || one.state == SlotState::migrating;
   });
