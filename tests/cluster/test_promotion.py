@@ -9,7 +9,7 @@ import pytest
 from expect import check_error
 from harness import check, equal, main, wait_until
 from numbered_writes import NumberedWriter
-from region_commands import PROMOTE, check_refusal, move, wait_for_status
+from region_commands import PROMOTE, check_refusal, move, stop_replicating, wait_for_status
 from resp import SLOTS, tag_of
 from test_follow import follows
 from two_regions import CONFIRMED, LIMIT_S, TwoRegions, address_text, ask_patiently, info, loss_time
@@ -383,6 +383,30 @@ def test_promote_needs_force_while_the_replica_still_receives_writes():
             check_refusal(remote, PROMOTE, "seems to be running")
             writer.wait_for_writes()
         equal(remote.role(), "slave", "the role of the remote replica")
+
+
+def test_promote_needs_force_while_the_replica_receives_only_pings():
+    with TwoRegions(2, 1, {"repl-ping-replica-period": 5}).assemble() as cluster:
+        (remote,) = cluster.west
+        cluster.wait_homes(cluster.east)
+        cluster.block_bus()
+        cluster.wait_partition_noticed()
+        offset = remote.replication()["master_repl_offset"]
+        wait_until(lambda: remote.replication()["master_repl_offset"] != offset, "a ping arrives", LIMIT_S)
+        check_refusal(remote, PROMOTE, "seems to be running")
+
+
+def test_a_forced_promotion_replaces_a_serving_primary_that_no_replica_can_reach():
+    with TwoRegions(2, 1).assemble() as cluster:
+        primary, _, remote = cluster
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: primary.call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        stop_replicating(remote)
+        check_refusal(remote, PROMOTE, "has a primary that still serves")
+        move(remote, *PROMOTE, "FORCE")
+        cluster.wait_homes(cluster.west)
+        equal(remote.call("GET", "key"), "value", "the key")
 
 
 def test_promote_needs_force_if_a_stopped_server_may_have_a_newer_copy():

@@ -142,6 +142,14 @@ def test_the_reply_lists_only_the_slot_that_has_moved_while_the_bus_was_blocked(
         wait_until(lambda: target_copy.call("GET", tag_of(0)) == "old", "the moved key is served", LIMIT_S)
 
 
+def test_a_forced_promotion_that_leaves_a_shard_out_is_not_called_complete():
+    with TwoRegions(2, 1, {"cluster-allow-replica-migration": "no"}) as cluster:
+        copied, alone, copy = cluster
+        cluster.assemble([copied, copy], [alone]).wait_homes(cluster.east, cluster.east)
+        reply = move(copy, *PROMOTE, "FORCE")
+        check("is left out" in reply and "is complete" not in reply, reply)
+
+
 def test_the_reply_lists_a_slot_whose_migration_only_a_surviving_shard_knows_of():
     with TwoRegions(1, 2) as cluster:
         lost, source, copy = cluster

@@ -231,6 +231,7 @@ def test_only_a_forced_promotion_deposes_a_busy_primary():
         equal(remote.role(), "slave", "the role of the remote replica")
         move(remote, *PROMOTE, "FORCE")
         wait_until(lambda: remote.call("SET", "key", "value"), "a write in west", LIMIT_S)
+        wait_for_status(remote, f"{address_text(primary)} has been replaced as a primary")
         primary.call("SCRIPT", "KILL")
         cluster.wait_homes(cluster.west)
         client.close()
@@ -575,6 +576,7 @@ def test_a_remote_arbiter_that_is_cut_off_names_no_primary():
             return reply[0] if isinstance(reply, list) else None
 
         wait_until(lambda: named_host() == cluster.east.place.address, "the arbiter names the primary")
+        check("has keys in slots" not in ask_patiently(cluster.east[0], "SWIM.STATUS"), "the arbiter is said to have keys")
         cluster.cut()
         wait_until(lambda: named_host() is None, "the arbiter names no primary", LIMIT_S)
 

@@ -113,6 +113,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"occupied", &Facts::occupied_slots, all_slots},
                             Field{"leftover", &Facts::leftover_slots, all_slots},
                             Field{"unchanged", &Facts::unchanged_ms, number()},
+                            Field{"outlasted", &Facts::outlasted_bus, flag()},
                             Field{"home", &Facts::home, word, Rule::lenient},
                             Field{"copy", &Facts::has_copy, flag()},
                             Field{"evicts", &Facts::would_evict, flag()},

@@ -127,6 +127,7 @@ void add_shared_facts(const Components& c, Facts& facts) {
 }
 
 SlotSet slots_with_leftover_keys(const LocalNode& local) {
+  if (!local.table.policy.counts_keys_by_slot) return {};
   SlotSet of_others;
   for (const auto& [shard, slots] : local.slots_by_shard()) {
     if (shard != local.shard()) of_others |= slots;
@@ -172,6 +173,7 @@ void add_region_facts(const Components& c, Facts& facts) {
   }
   facts.unchanged_ms =
       static_cast<std::uint64_t>((c.local.clock.now - c.local.engine.offset_changed_at).ms());
+  facts.outlasted_bus = c.local.engine.offset_changed_at - seconds(1) > c.changes.kinship.leaseless_since();
   facts.would_evict = c.local.engine.report.would_evict && VSWIM_RULE(region_memory_of_plan);
   facts.may_be_primary = c.local.is_named() || c.changes.manual.mode();
   facts.home = c.local.home_of(c.local.shard());

@@ -142,6 +142,16 @@ void warn_of_leftover_keys(const Shard& shard, std::vector<std::string>& warning
                      "them to the owner with MIGRATE");
 }
 
+void warn_of_stuck_former_primary(const Shard& shard, std::vector<std::string>& warnings) {
+  const auto is_stuck = [](const Node& node) { return node.facts && node.facts->refusal == "BUSY"; };
+  const auto stuck = std::ranges::find_if(shard.nodes, is_stuck);
+  if (shard.successor && stuck != shard.nodes.end())
+    warnings.push_back(
+        stuck->address +
+        " has been replaced as a primary, but cannot become a replica while it runs a script. Stop it with " +
+        at(*stuck, "SHUTDOWN NOSAVE NOW") + ", and start it again");
+}
+
 void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
   const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
   if (is_serving(shard) && std::ranges::none_of(shard.nodes, stays_at_home) &&
@@ -163,6 +173,14 @@ void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<st
                          " has another copy in region " + copy.region +
                          ", or all servers of that region are draining");
   }
+}
+
+// If a whole region is lost, replication stops together with the cluster bus, and a short silence is enough. If the bus has failed
+// first, the primary may just be idle. By default, it then sends a ping every 10 s.
+bool is_still_replicating(const Facts& replica) {
+  constexpr std::uint64_t short_silence_ms = 1'000, missed_ping_ms = 11'000;
+  return replica.in_sync &&
+         replica.unchanged_ms < (replica.outlasted_bus ? missed_ping_ms : short_silence_ms);
 }
 
 }  // namespace
@@ -192,7 +210,6 @@ std::string remark_on_barred_replicas(const Shard& shard, const std::string& reg
 }
 
 std::string sign_of_life(const Shard& shard) {
-  constexpr std::uint64_t recently_ms = 1'000;
   if (!shard.has_primary || shard.primary()->facts || !VSWIM_RULE(region_busy_primary)) return "";
   // If a replica leads the log, its leases say nothing about a primary that is suspected to be down.
   const auto leads = [](const Node& node) { return node.facts && node.facts->leads; };
@@ -201,7 +218,7 @@ std::string sign_of_life(const Shard& shard) {
                          std::ranges::none_of(shard.nodes, leads) || !VSWIM_RULE(region_replica_leads));
   for (const auto& node : shard.nodes) {
     if (!node.facts) continue;
-    if (node.facts->in_sync && node.facts->unchanged_ms < recently_ms && VSWIM_RULE(region_blocked_bus))
+    if (is_still_replicating(*node.facts) && VSWIM_RULE(region_blocked_bus))
       return node.address + " is still replicating from it";
     if (node.facts->lease_ms > 0 && may_lead)
       return node.address + " is still in contact with the shard's quorum";
@@ -282,6 +299,7 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
       if (node.region.empty() && !node.failed()) without_region.push_back(node.address);
     }
     warn_of_leftover_keys(shard, warnings);
+    warn_of_stuck_former_primary(shard, warnings);
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);
     const auto unfit = std::ranges::find_if(

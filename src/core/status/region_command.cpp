@@ -240,6 +240,7 @@ void RegionCommand::begin(const Cluster& cluster, Instant requested_at) {
     out_.note(plan.takes_over ? NoteLevel::warning : NoteLevel::notice, "SWIM.REGION: " + std::string(line));
   if (plan.takes_over || gets_new_primary) out_.reply(client.ticket, text_reply(result, client.is_plain));
   attempt_->open = std::move(plan.changes);
+  attempt_->leaves_shards_out = !plan.obstacles.empty();
   attempt_->planned_at = now_;
 }
 
@@ -250,7 +251,10 @@ void RegionCommand::check_progress(const Cluster& cluster) {
            members_know_home(*shard);
   });
   if (attempt_->open.empty())
-    finish(text_reply(attempt_->result + "The switchover is complete.\n", attempt_->client.is_plain));
+    finish(text_reply(
+        attempt_->result + (attempt_->leaves_shards_out ? "Only the shards that could move have moved.\n"
+                                                        : "The switchover is complete.\n"),
+        attempt_->client.is_plain));
 }
 
 void RegionCommand::step() {

@@ -26,6 +26,7 @@ class RegionCommand : Component {
     Client client;
     RegionMove move;
     std::vector<HomeChange> open{};  // It is empty until the move has been planned.
+    bool leaves_shards_out = false;
     std::string result{};
     Instant planned_at{};
     Instant next_status = Instant::long_ago(), next_request = Instant::long_ago();

@@ -30,6 +30,15 @@ bool is_stuck(const Shard& shard) {
 
 bool can_hand_over(const Shard& shard) { return is_serving(shard) && !is_stuck(shard); }
 
+// A switchover is preferred, because it loses nothing. It needs a primary that hands over, and a replica that can catch up.
+bool needs_takeover(const Shard& shard, const RegionMove& move) {
+  const auto can_catch_up = [&](const Node& node) {
+    return node.region == move.to && node.facts && node.facts->in_sync;
+  };
+  return !can_hand_over(shard) ||
+         (std::ranges::none_of(shard.nodes, can_catch_up) && VSWIM_RULE(region_broken_replication));
+}
+
 // Only replicas at home confirm writes, but all of them count for min-replicas-to-write.
 bool would_refuse_writes(const Shard& shard, const Node& successor) {
   // A replica that cannot follow the present primary is not expected to follow the next one.
@@ -105,6 +114,11 @@ std::vector<std::string> avoidable_losses(const Shard& shard, const Node& succes
   std::vector<std::string> losses;
   if (is_stuck(shard))
     losses.push_back("loses the writes of a script, because " + why_refused(*shard.primary()));
+  if (can_hand_over(shard))
+    losses.push_back(
+        "has a primary that still serves, but no replica in " + move.to +
+        " is in sync with it, so a promotion discards its newer writes (check that replicas can reach " +
+        shard.primary()->address + ")");
   if (const auto sign = sign_of_life(shard); !sign.empty())
     losses.push_back("has a primary that does not answer, but seems to be running (" + sign +
                      "), so a promotion may discard its writes");
@@ -229,7 +243,7 @@ RegionPlan plan_move(Cluster cluster, const RegionMove& move) {
       if (!is_serving(shard)) unverified.push_back(shard_name(cluster, shard));
       continue;
     }
-    const bool takes_over = move.may_take_over && !can_hand_over(shard);
+    const bool takes_over = move.may_take_over && needs_takeover(shard, move);
     const Node* successor = takes_over             ? best_copy(shard, move.to)
                             : can_hand_over(shard) ? planned_successor(shard, move)
                                                    : nullptr;

@@ -91,13 +91,13 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
   move_slot(slot);
   cluster_.run_for(up_to(seconds(20)));
   if (rng_.below(2) == 0) open_slot(ledger_.any_slot());
-  enum class Fate : std::uint8_t { machines_fail, keepers_survive, primaries_are_stuck };
-  const auto fate = static_cast<Fate>(rng_.below(3));
+  enum class Fate : std::uint8_t { machines_fail, keepers_survive, primaries_are_stuck, keeps_serving };
+  const auto fate = static_cast<Fate>(rng_.below(4));
+  const bool keeps_running = fate == Fate::primaries_are_stuck || fate == Fate::keeps_serving;
   for (const auto node : sides_[lost]) {
-    if (fate == Fate::primaries_are_stuck) {
-      if (cluster_.serves(node)) cluster_.node(node).run_script(seconds(45));
-      continue;
-    }
+    if (fate == Fate::primaries_are_stuck && cluster_.serves(node))
+      cluster_.node(node).run_script(seconds(45));
+    if (keeps_running) continue;
     cluster_.crash(node);
     if (fate == Fate::machines_fail) continue;
     cluster_.node(node).say_last_words(milliseconds(1));
@@ -110,7 +110,7 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
     cluster_.restart(node);
   }
   cluster_.run_for(seconds(5) + up_to(seconds(10)));
-  if (fate == Fate::primaries_are_stuck) {
+  if (keeps_running) {
     promote_with_force_if_needed(any_of(sides_[to]), lost);
     cluster_.run_for(seconds(15));
   }
