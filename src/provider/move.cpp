@@ -213,8 +213,6 @@ void Provider::State::resume_move(Instant now) {
   move->from = record.membership.shard;
   // What the intent says, not what is left of its seat: a shard that others have is never begun anew.
   move->fresh = record.move.uuid.is_nil();
-  // The previous process may have created this shard without saving it. No shard id is used for two logs.
-  if (move->fresh) record.move.target = rng.id<ShardId>();
   const auto seat = seats.find(record.move.target);
   const bool usable = seat != seats.end() && !seat->second.status().ended;
   if (!move->fresh && !usable) renew_target_seat(now);

@@ -32,6 +32,8 @@ void DurableCommits::changed(WorldTime now, NodeIndex node, const ShardId& id, R
 void DurableCommits::on_configuration(WorldTime now, NodeIndex node, const ShardId& id,
                                       const shard_log::Configuration& configuration) {
   auto& shard = shards_[id];
+  // A node that crashed before its new shard was durable creates that shard again.
+  if (configuration.epoch.value == 1 && shard.logs.empty()) shard.configurations.erase(configuration.epoch);
   const auto [known, first] = shard.configurations.try_emplace(configuration.epoch, configuration);
   if (!first && known->second != configuration)
     changed(now, node, id, configuration.epoch.value, "two configurations of one epoch");
