@@ -124,16 +124,18 @@ def test_the_only_copy_of_a_moved_slot_is_served_if_the_old_primary_is_stuck(com
             source.kill()
 
 
-def test_the_reply_lists_only_the_slot_that_has_moved_while_the_bus_was_blocked():
+@pytest.mark.parametrize("moves_empty", [False, True])
+def test_the_reply_lists_only_the_slot_that_has_moved_while_the_bus_was_blocked(moves_empty):
     with TwoRegions(2, 2, {"cluster-allow-replica-migration": "no"}) as cluster:
         source, target, source_copy, target_copy = cluster
         cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
-        write(source, [tag_of(0)])
+        write(source, [] if moves_empty else [tag_of(0)])
         cluster.block_bus()
         cluster.wait_partition_noticed()
         write(source, [tag_of(1)])
         write(target, [tag_of(SLOTS - 1)])
-        move_first_slot(source, target)
+        source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", target.id())
+        write(target, [tag_of(0)])
         wait_until(lambda: [copy.call("DBSIZE") for copy in cluster.west] == [1, 2], "the copies have the keys", LIMIT_S)
         for server in cluster.east:
             server.lose()

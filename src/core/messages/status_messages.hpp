@@ -80,12 +80,14 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   SlotSet complete_slots{}, leaving_slots{}, arriving_slots{};
   // These have keys here, and are neither complete nor leftovers. A primary reports only those that it imports key by key.
   SlotSet occupied_slots{};
+  // These count as complete but have no keys here, so keys on another copy are better evidence. Only a copy in doubt reports them.
+  SlotSet empty_slots{};
   SlotSet copied_slots{};    // An atomic migration is copying these here, so the source has their keys too.
   SlotSet emptied_slots{};   // As a primary, it is moving these key by key, and has none of their keys left.
   SlotSet leftover_slots{};  // As a primary, it has keys in these, although they belong to other shards.
   std::uint64_t unchanged_ms = 0;  // Its offset last changed this long ago.
-  bool outlasted_bus =
-      false;  // Its offset has changed well after it lost its lease, so only the bus had failed then.
+  // Its offset has changed well after it lost its lease, so only the bus had failed then.
+  bool outlasted_bus = false;
   bool may_be_primary = false;  // Its log names it as the primary, or a manual failover to it is under way.
   std::string home{};
   bool has_copy = false;     // A takeover could use it.

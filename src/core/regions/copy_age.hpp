@@ -20,8 +20,9 @@ class CopyAge : Component {
   void step();
   void reset() { s_.reset(); }
 
-  std::optional<Duration> age() const;  // It allows for a slow clock.
-  SlotSet complete_slots() const;       // The age holds for these.
+  std::optional<Duration> age() const;                                 // It allows for a slow clock.
+  bool may_have_missed_entries() const { return s_ && s_->removals; }  // of the shard log
+  SlotSet complete_slots() const;                                      // The age holds for these.
 
  private:
   void request_position();

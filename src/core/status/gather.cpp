@@ -150,9 +150,11 @@ void add_region_facts(const Components& c, Facts& facts) {
   if (c.local.settings.region.empty()) return;
   const auto& slots = c.local.log.slots();
   const auto active = slots.where([](const SlotEntry& one) { return one.state == SlotState::active; });
-  // A replica of unknown age may have seen a slot arrive in the log, but not its keys.
-  const bool trusts_log = c.local.primary_here || !VSWIM_RULE(region_unreceived_slots);
-  facts.complete_slots = age ? c.copy_age.complete_slots() : trusts_log ? active : with_keys(c.local, active);
+  facts.complete_slots = age ? c.copy_age.complete_slots() : active;
+  // Such a replica may have seen a slot arrive without receiving its keys, or may have missed that an empty slot has left.
+  if (c.local.is_remote(c.local.self()) && (!age || c.copy_age.may_have_missed_entries()) &&
+      VSWIM_RULE(region_unreceived_slots))
+    facts.empty_slots = facts.complete_slots & ~with_keys(c.local, facts.complete_slots);
   facts.leaving_slots = slots.where([](const SlotEntry& one) {
     return one.state == SlotState::fenced || one.state == SlotState::migrating;
   });

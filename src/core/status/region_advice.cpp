@@ -142,14 +142,17 @@ void warn_of_leftover_keys(const Shard& shard, std::vector<std::string>& warning
                      "them to the owner with MIGRATE");
 }
 
-void warn_of_stuck_former_primary(const Shard& shard, std::vector<std::string>& warnings) {
-  const auto is_stuck = [](const Node& node) { return node.facts && node.facts->refusal == "BUSY"; };
-  const auto stuck = std::ranges::find_if(shard.nodes, is_stuck);
-  if (shard.successor && stuck != shard.nodes.end())
-    warnings.push_back(
-        stuck->address +
-        " has been replaced as a primary, but cannot become a replica while it runs a script. Stop it with " +
-        at(*stuck, "SHUTDOWN NOSAVE NOW") + ", and start it again");
+void warn_of_stuck_former_primary(const Cluster& cluster, const Shard& shard,
+                                  std::vector<std::string>& warnings) {
+  const Shard* successor = shard.successor ? cluster.find(*shard.successor) : nullptr;
+  const Node* primary = shard.primary();
+  if (successor == nullptr || !is_serving(*successor) || primary == nullptr || !primary->facts ||
+      primary->facts->refusal != "BUSY")
+    return;
+  warnings.push_back(
+      primary->address +
+      " has been replaced as a primary, but cannot become a replica while it runs a script. Stop it with " +
+      at(*primary, "SHUTDOWN NOSAVE NOW") + ", and start it again");
 }
 
 void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
@@ -299,7 +302,7 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
       if (node.region.empty() && !node.failed()) without_region.push_back(node.address);
     }
     warn_of_leftover_keys(shard, warnings);
-    warn_of_stuck_former_primary(shard, warnings);
+    warn_of_stuck_former_primary(cluster, shard, warnings);
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);
     const auto unfit = std::ranges::find_if(

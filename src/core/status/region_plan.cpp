@@ -40,11 +40,10 @@ bool needs_takeover(const Shard& shard, const RegionMove& move) {
 }
 
 // Only replicas at home confirm writes, but all of them count for min-replicas-to-write.
-bool would_refuse_writes(const Shard& shard, const Node& successor) {
-  // A replica that cannot follow the present primary is not expected to follow the next one.
+bool would_refuse_writes(const Shard& shard, const Node& successor, bool takes_over) {
+  // In a switchover, a replica that cannot follow the present primary is not expected to follow the next one.
   const auto follows = [&](const Node& node) {
-    return &node != &successor && node.facts &&
-           (!is_serving(shard) || node.facts->serves || node.facts->in_sync);
+    return &node != &successor && node.facts && (takes_over || node.facts->serves || node.facts->in_sync);
   };
   const auto confirms = [&](const Node& node) {
     return follows(node) && node.region == successor.region && !node.no_failover;
@@ -148,7 +147,7 @@ std::string describe_move(const Shard& shard, const Node& successor, bool takes_
                      (takes_over          ? describe_copy(facts)
                       : facts.would_evict ? "with all its writes"
                                           : "without loss");
-  if (would_refuse_writes(shard, successor))
+  if (would_refuse_writes(shard, successor, takes_over))
     text +=
         ", and refuses writes, and may not confirm reads, until you add a replica or lower "
         "swim.min-sync-replicas and min-replicas-to-write" +
@@ -160,7 +159,7 @@ std::string describe_move(const Shard& shard, const Node& successor, bool takes_
 
 // These problems prevent a switchover, whereas a promotion may go ahead in spite of them.
 std::string why_unfit(const Shard& shard, const Node& successor) {
-  if (would_refuse_writes(shard, successor))
+  if (would_refuse_writes(shard, successor, false))
     return "has too few replicas in " + successor.region +
            " for swim.min-sync-replicas or min-replicas-to-write, or they are not in sync" +
            remark_on_barred_replicas(shard, successor.region);

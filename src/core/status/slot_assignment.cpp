@@ -105,19 +105,19 @@ class Assigner {
   }
 
   void assign_to_complete_copies() {
+    SlotSet occupied;
+    for (const auto& [shard, facts] : copies_) occupied |= facts->occupied_slots;
     SlotSet whole;  // The shards that get these have all of their keys.
     for (const auto& [shard, facts] : copies_) {
-      const SlotSet complete = left_ & facts->complete_slots;
+      const SlotSet complete = left_ & facts->complete_slots & ~(facts->empty_slots & occupied);
       assign(shard, complete);
       if (facts->age_ms == 0) result_.moving |= complete & in_use_by_others(copies_, shard);
       if (facts->age_ms != 0 && VSWIM_RULE(region_partial_import)) whole |= complete;
     }
     result_.moving |= left_ & survivors_.leftover;
     for (const auto& [shard, facts] : copies_) {
-      // A copy of unknown age reports even its empty slots as arriving.
-      const SlotSet arriving = facts->arriving_slots & ~(facts->age_ms == 0 ? shard->slots : SlotSet{});
-      result_.moving |= left_ & (facts->leaving_slots | arriving);
-      // Such a copy may also be unable to read its log, which says which of its keys exist nowhere else.
+      result_.moving |= left_ & (facts->leaving_slots | facts->arriving_slots);
+      // A copy of unknown age may be unable to read its log, which says which of its keys exist nowhere else.
       if (facts->age_ms != 0)
         result_.superseded[shard->id] =
             (survivors_.superseded & slots_in_use(*facts)) | (whole & facts->copied_slots);

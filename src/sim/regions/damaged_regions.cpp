@@ -61,14 +61,26 @@ void RegionsRun::promote_after_unlogged_move(NodeIndex primary) {
   ledger_.checks_reads = false;
   const WorldTime before_move = cluster_.now();
   block_bus(sides_[lost], sides_[to]);
-  move_slot(ledger_.any_slot());
+  const core::Slot slot = ledger_.any_slot();
+  // If only the source's deletions arrive, the slot's keys are lost, and the reply has to say so.
+  const bool loses_slot = rng_.below(2) == 0;
+  if (loses_slot) {
+    cluster_.run_for(seconds(1));
+    for (const auto node : sides_[lost]) {
+      if (node == ledger_.server_of(slot)) continue;
+      for (const auto replica : sides_[to])
+        cluster_.network().delay_replication(node, replica, cluster_.now() + seconds(16));
+    }
+  }
+  move_slot(slot);
   cluster_.run_for(seconds(15));
   for (const auto node : sides_[lost]) cluster_.crash(node);
-  const auto reply = cluster_.call(any_of(sides_[to]), {"REGION", "PROMOTE", "FROM", region_names[lost]});
-  if (moving_slots_in(reply.value_or("")).count() > 1)
-    violate("I37", "a promotion has listed slots that did not move");
+  const auto reply = promote_with_force_if_needed(any_of(sides_[to]), lost);
+  if (reply.find("The promotion has begun") == std::string::npos) return violate("liveness", reply);
+  if (moving_slots_in(reply).count() > 1) violate("I37", "a promotion has listed slots that did not move");
   if (!promote_until_served(to) || !settle("a promotion after a slot migration")) return;
-  ledger_.expect_writes(began_, before_move, "a promotion after a slot migration");
+  ledger_.expect_writes(began_, before_move, "a promotion after a slot migration",
+                        loses_slot ? moving_slots_in(reply) : core::SlotSet{});
   ledger_.checks_reads = true;
 }
 

@@ -147,16 +147,16 @@ void RegionsRun::restart_chosen_replica(NodeIndex primary) {
   ledger_.checks_reads = true;
 }
 
-void RegionsRun::promote_with_force_if_needed(NodeIndex coordinator, Region lost) {
+std::string RegionsRun::promote_with_force_if_needed(NodeIndex coordinator, Region lost) {
   std::vector<std::string> command{"REGION", "PROMOTE", "FROM", region_names[lost]};
   auto reply = cluster_.call(coordinator, command).value_or("");
   if (reply.find("try again in 10 s") != std::string::npos) {
     cluster_.run_for(seconds(10));
     reply = cluster_.call(coordinator, command).value_or("");
   }
-  if (reply.find("With FORCE") == std::string::npos) return;
+  if (reply.find("With FORCE") == std::string::npos) return reply;
   command.emplace_back("FORCE");
-  cluster_.call(coordinator, command);
+  return cluster_.call(coordinator, command).value_or("");
 }
 
 bool RegionsRun::promote_until_served(Region to) {

@@ -70,7 +70,7 @@ class RegionsRun {
   void repeat_promotion(NodeIndex primary);
   void promote_beside_busy_primary(NodeIndex primary);
   void restart_chosen_replica(NodeIndex primary);
-  void promote_with_force_if_needed(NodeIndex coordinator, Region lost);
+  std::string promote_with_force_if_needed(NodeIndex coordinator, Region lost);  // It returns the last reply.
   bool promote_until_served(Region to);
   void lose_promoted_region(NodeIndex primary);
   void lose_promoted_region_during_sync(NodeIndex primary);
