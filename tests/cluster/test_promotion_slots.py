@@ -30,6 +30,19 @@ def write(server, keys, value="old"):
         wait_until(lambda: server.call("SET", key, value), "a write", LIMIT_S)
 
 
+def move_slot_without_replication(cluster):
+    """Moves slot 0 between two shards in east, so that west has its key only on the source's copy."""
+    source, target, source_copy, target_copy = cluster
+    cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
+    write(source, [tag_of(0)])
+    write(target, [tag_of(SLOTS - 1)])
+    cluster.wait_replicated()
+    for copy in cluster.west:
+        stop_replicating(copy)
+    move_first_slot(source, target)
+    return source, target, source_copy
+
+
 # The source is the first shard, so it has slots 0 and 1.
 LOST_SIDES = {"source": ([0, 2], [1]), "target": ([1], [0, 2]), "both": ([0, 2], [1, 3])}
 
@@ -89,14 +102,7 @@ def test_a_promoted_copy_deletes_the_keys_of_a_slot_that_has_moved_away():
 
 def test_the_only_copy_of_a_moved_slot_is_served_if_the_keepers_survive():
     with TwoRegions(2, 2, {"cluster-allow-replica-migration": "no"}) as cluster:
-        source, target, source_copy, target_copy = cluster
-        cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
-        write(source, [tag_of(0)])
-        write(target, [tag_of(SLOTS - 1)])
-        cluster.wait_replicated()
-        for copy in cluster.west:
-            stop_replicating(copy)
-        move_first_slot(source, target)
+        _, _, source_copy = move_slot_without_replication(cluster)
         for server in cluster.east:
             server.kill()
         move(source_copy, *PROMOTE)
@@ -108,14 +114,7 @@ def test_the_only_copy_of_a_moved_slot_is_served_if_the_keepers_survive():
 def test_the_only_copy_of_a_moved_slot_is_served_if_the_old_primary_is_stuck(command):
     config = {"cluster-allow-replica-migration": "no", "busy-reply-threshold": 100, "enable-debug-command": "yes"}
     with TwoRegions(2, 2, config) as cluster:
-        source, target, source_copy, target_copy = cluster
-        cluster.assemble([source, source_copy], [target, target_copy]).wait_homes(cluster.east, cluster.east)
-        write(source, [tag_of(0)])
-        write(target, [tag_of(SLOTS - 1)])
-        cluster.wait_replicated()
-        for copy in cluster.west:
-            stop_replicating(copy)
-        move_first_slot(source, target)
+        source, target, source_copy = move_slot_without_replication(cluster)
         with contextlib.closing(source.connect()) as client:
             client.send(command)
             target.kill()
