@@ -10,7 +10,8 @@ namespace vswim {
 template <class Items, class Text = std::identity>
 std::string joined(const Items& items, std::string_view separator, const Text& text = {}) {
   std::string all;
-  for (const auto& item : items) all.append(all.empty() ? "" : separator).append(std::invoke(text, item));
+  std::size_t count = 0;
+  for (const auto& item : items) all.append(count++ == 0 ? "" : separator).append(std::invoke(text, item));
   return all;
 }
 
@@ -22,7 +23,7 @@ std::string joined_briefly(const Items& items, std::size_t most, std::string_vie
   std::size_t count = 0;
   for (const auto& item : items) {
     if (count++ == most) return all + " and " + std::to_string(items.size() - most) + " more";
-    all.append(all.empty() ? "" : separator).append(std::invoke(text, item));
+    all.append(count == 1 ? "" : separator).append(std::invoke(text, item));
   }
   return all;
 }
