@@ -81,7 +81,7 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   // These have keys here, and are neither complete nor leftovers. A primary reports only those that it imports key by key.
   SlotSet occupied_slots{};
   // These count as complete but have no keys here, so keys on another copy are better evidence. Only a copy in doubt reports them.
-  SlotSet empty_slots{};
+  SlotSet doubtful_slots{};
   SlotSet copied_slots{};    // An atomic migration is copying these here, so the source has their keys too.
   SlotSet emptied_slots{};   // As a primary, it is moving these key by key, and has none of their keys left.
   SlotSet leftover_slots{};  // As a primary, it has keys in these, although they belong to other shards.

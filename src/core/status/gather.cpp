@@ -151,10 +151,10 @@ void add_region_facts(const Components& c, Facts& facts) {
   const auto& slots = c.local.log.slots();
   const auto active = slots.where([](const SlotEntry& one) { return one.state == SlotState::active; });
   facts.complete_slots = age ? c.copy_age.complete_slots() : active;
-  // Such a replica may have seen a slot arrive without receiving its keys, or may have missed that an empty slot has left.
+  // A remote replica that is cut off may have seen a slot arrive without receiving its keys, or missed that an empty slot has left.
   if (c.local.is_remote(c.local.self()) && (!age || c.copy_age.may_have_missed_entries()) &&
       VSWIM_RULE(region_unreceived_slots))
-    facts.empty_slots = facts.complete_slots & ~with_keys(c.local, facts.complete_slots);
+    facts.doubtful_slots = facts.complete_slots & ~with_keys(c.local, facts.complete_slots);
   facts.leaving_slots = slots.where([](const SlotEntry& one) {
     return one.state == SlotState::fenced || one.state == SlotState::migrating;
   });

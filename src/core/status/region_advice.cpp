@@ -146,9 +146,7 @@ void warn_of_stuck_former_primary(const Cluster& cluster, const Shard& shard,
                                   std::vector<std::string>& warnings) {
   const Shard* successor = shard.successor ? cluster.find(*shard.successor) : nullptr;
   const Node* primary = shard.primary();
-  if (successor == nullptr || !is_serving(*successor) || primary == nullptr || !primary->facts ||
-      primary->facts->refusal != "BUSY")
-    return;
+  if (successor == nullptr || !is_serving(*successor) || !primary_runs_script(shard)) return;
   warnings.push_back(
       primary->address +
       " has been replaced as a primary, but cannot become a replica while it runs a script. Stop it with " +
@@ -227,6 +225,11 @@ std::string sign_of_life(const Shard& shard) {
       return node.address + " is still in contact with the shard's quorum";
   }
   return "";
+}
+
+bool primary_runs_script(const Shard& shard) {
+  const Node* primary = shard.primary();
+  return primary != nullptr && primary->facts && primary->facts->refusal == "BUSY";
 }
 
 bool is_serving(const Shard& shard) {

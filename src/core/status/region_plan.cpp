@@ -25,7 +25,7 @@ bool can_be_handed_to(const Node& node, const std::string& region) {
 
 // A primary that is stuck in a script keeps its lease, but it cannot hand over.
 bool is_stuck(const Shard& shard) {
-  return is_serving(shard) && shard.primary()->facts->refusal == "BUSY" && VSWIM_RULE(region_stuck_script);
+  return is_serving(shard) && primary_runs_script(shard) && VSWIM_RULE(region_stuck_script);
 }
 
 bool can_hand_over(const Shard& shard) { return is_serving(shard) && !is_stuck(shard); }

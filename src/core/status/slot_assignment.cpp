@@ -109,7 +109,7 @@ class Assigner {
     for (const auto& [shard, facts] : copies_) occupied |= facts->occupied_slots;
     SlotSet whole;  // The shards that get these have all of their keys.
     for (const auto& [shard, facts] : copies_) {
-      const SlotSet complete = left_ & facts->complete_slots & ~(facts->empty_slots & occupied);
+      const SlotSet complete = left_ & facts->complete_slots & ~(facts->doubtful_slots & occupied);
       assign(shard, complete);
       if (facts->age_ms == 0) result_.moving |= complete & in_use_by_others(copies_, shard);
       if (facts->age_ms != 0 && VSWIM_RULE(region_partial_import)) whole |= complete;

@@ -156,6 +156,21 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("I4 lets the first configuration of a shard be replaced only until an entry is durable") {
+  World world;
+  auto other = world.configuration;
+  other.voters.pop_back();
+  const auto shard = world.rng.id<ShardId>();
+  world.commits.on_configuration(world.now, 0, shard, world.configuration);
+  world.commits.on_configuration(world.now, 0, shard, other);
+  CHECK(world.violations.empty());
+
+  const auto by = world.ballot(2, 0);
+  world.accept(0, by, {world.entry({}, by, "x")});
+  world.commits.on_configuration(world.now, 0, world.shard, other);
+  CHECK(world.red("I4"));
+}
+
 TEST_CASE("I5 goes red when a leader lacks what is committed under a lower ballot") {
   World world;
   const auto by = world.ballot(2, 0);
