@@ -138,7 +138,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Refused& message
     }
     if (message.ballot == office->ballot && message.promised > office->ballot &&
         message.epoch == configuration.epoch && find_voter(configuration, from, message.voter) != nullptr) {
-      step_down(now);
+      give_way(now);
     }
     return;
   }

@@ -33,7 +33,8 @@ struct Holder {
   Instant suspected = Instant::long_ago();  // until then by an earlier leader's grant, to whatever start
   bool lives = false;     // this start has answered this leader: an earlier one has no lease any more
   RequestNumber granted;  // newest request that was granted
-  Revision shown = 0;     // by this start (rule L5)
+  Instant granted_at = Instant::long_ago();
+  Revision shown = 0;  // by this start (rule L5)
   std::uint32_t rank = rank_unadvised;
   Instant asked = Instant::long_ago();  // newest request for renewal
   std::optional<bool> reported_ended;   // what PeerLease said last

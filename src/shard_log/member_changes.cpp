@@ -264,6 +264,7 @@ void ShardLog::State::tick_changes(Instant now) {
     }
     voters = plan_configuration(input);
   }
+  if (remote_voter_awaits_lease(now)) return;
   if (voters == configuration.voters) {
     if (may_lead(office->preferred) && office->preferred != seat.node) {
       office->transfer = Transfer{office->preferred, now + settings.lease_ttl, std::nullopt};
@@ -271,7 +272,7 @@ void ShardLog::State::tick_changes(Instant now) {
     }
     return;
   }
-  if (!enough_alive(now, voters) || remote_voter_awaits_lease(now) || !ready_to_seal(now)) return;
+  if (!enough_alive(now, voters) || !ready_to_seal(now)) return;
   if (witness.voter) told_no_witness = false;
   seal(now, {configuration.epoch.next(), std::move(voters)});
 }

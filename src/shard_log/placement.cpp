@@ -14,16 +14,17 @@ bool ShardLog::State::is_too_far_to_vote(const NodeId& node) const {
   return voter == nullptr || !counts(*voter) || is_primary();
 }
 
-// A switchover changes the leader and then the voters. After each change, a server in the former home needs several round trips to
-// renew its lease, which could run out if there were no renewal in between.
+// A switchover gives the new primary a vote, makes it the leader, and then moves the other votes. After each of these changes, a
+// remote server needs several round trips to renew its lease, which could run out if there were no renewal in between.
 bool ShardLog::State::remote_voter_awaits_lease(Instant now) const {
   const auto& office = *leading();
   const auto awaits_lease = [&](const Voter& voter) {
     const auto* lease = office.table.find(voter.node);
     return voter.role == Role::data && remote.contains(voter.node) && lease != nullptr &&
-           lease->until > now && lease->granted == RequestNumber{};
+           lease->until > now && lease->granted_at < office.since;
   };
-  return now < office.since + fraction(2) && std::ranges::any_of(configuration.voters, awaits_lease);
+  return std::ranges::any_of(configuration.voters, awaits_lease) &&
+         VSWIM_RULE(region_renewal_between_changes);
 }
 
 // As a witness.

@@ -31,6 +31,7 @@ std::optional<Duration> ShardLog::State::grant(Instant now, const NodeId& node, 
   const auto d = terms.grant(now, deadline(now));
   if (d == Duration{}) return std::nullopt;
   office.table.granted(node, request.number, terms.held_until(now, d));  // rule L3: before the grant leaves
+  line.granted_at = now;
   report(node, false);
   return d;
 }
@@ -39,6 +40,8 @@ void ShardLog::State::on(Instant now, const NodeId& from, const LeaseRequest& me
   auto* office = leading();
   const bool member = find_voter(configuration, from) != nullptr;
   if (message.epoch < configuration.epoch && !member) answer_moved(from);
+  // The sender still takes this node for the leader, so it has missed the release and cannot follow the successor.
+  if (office == nullptr && last_release && VSWIM_RULE(repeated_release)) out.send(from, *last_release);
   if (office == nullptr) return;
   if (!member && office->table.find(from) == nullptr)
     return;  // a removed member's reports still count (rule L4)
@@ -176,6 +179,7 @@ void ShardLog::State::follow_primary(Instant now) {
   for (const auto& [node, line] : office->table.all()) {
     const auto* voter = find_voter(configuration, node);
     if (node == seat.node || voter == nullptr || line.rank != 0 || line.until <= now) continue;
+    if (voter->role == Role::data && remote_voter_awaits_lease(now)) return;
     office->follow_at =
         now + settings.lease_ttl * 2;  // a hand-over that fails must not stop proposals again at once
     if (voter->role == Role::learner) {
@@ -206,11 +210,8 @@ void ShardLog::State::tick_transfer(Instant now) {
   const auto peer = office->peers.find(transfer.to);
   const bool to_self = transfer.to == seat.node;
   const bool able = to_self || (peer != office->peers.end() && peer->second.matched == log.last());
-  bool ready = office->active && !office->install && able && may_lead(transfer.to) &&
-               registers.revision() == log.last() && settled == log.last();
-  for (const auto& [node, line] : office->table.all()) {  // the successor can only suspect whom it knows
-    ready = ready && (line.until <= now || find_voter(configuration, node) != nullptr);
-  }
+  const bool ready = office->active && may_release_ballot(now) && able && may_lead(transfer.to) &&
+                     registers.revision() == log.last() && settled == log.last();
   if (ready) {
     const auto ballot = office->ballot;
     give_up_ballot(now, to_self ? std::nullopt : std::optional(transfer.to));
@@ -229,11 +230,37 @@ void ShardLog::State::tick_transfer(Instant now) {
   }
 }
 
+// The next leader can only wait for the leases of the members that it knows.
+bool ShardLog::State::may_release_ballot(Instant now) const {
+  const auto is_known_or_over = [&](const auto& entry) {
+    return entry.second.until <= now || find_voter(configuration, entry.first) != nullptr;
+  };
+  return !leading()->install && log.seal_of(configuration.epoch) == nullptr &&
+         std::ranges::all_of(leading()->table.all(), is_known_or_over);
+}
+
+// A leader that meets a higher ballot releases its voters. Otherwise they would refuse that ballot for T, and all leases would expire.
+void ShardLog::State::give_way(Instant now) {
+  if (may_release_ballot(now) && VSWIM_RULE(outranked_leader)) return give_up_ballot(now, std::nullopt);
+  step_down(now);
+}
+
+// After a ballot has been released, the other voters leave the election to the chosen successor for this long. A successor in another
+// region needs an additional round trip, which may take up to T/4.
+Duration ShardLog::State::head_start() const {
+  const auto is_remote = [&](const Voter& voter) {
+    return voter.role == Role::data && remote.contains(voter.node);
+  };
+  const bool is_far = std::ranges::any_of(configuration.voters, is_remote) && VSWIM_RULE(region_head_start);
+  return interval() + (is_far ? fraction(4) : Duration{});
+}
+
 void ShardLog::State::give_up_ballot(Instant now, const std::optional<NodeId>& to) {
   note_lead(now);
   const auto ballot = leading()->ballot;
+  last_release = {configuration.epoch, ballot};
   for (const auto& [node, peer] : leading()->peers) {
-    if (node != to) out.send(node, ReleaseBallot{configuration.epoch, ballot});
+    if (node != to) out.send(node, *last_release);
   }
   const auto holders_until = leading()->table.last_end();
   step_down(now);
@@ -242,7 +269,7 @@ void ShardLog::State::give_up_ballot(Instant now, const std::optional<NodeId>& t
   leader.reset();
   out.event(LeaderChanged{std::nullopt, ballot});
   heard_at = Instant::long_ago();
-  not_before = now + interval() * 2;
+  not_before = now + head_start() + interval();
 }
 
 }  // namespace vswim::shard_log

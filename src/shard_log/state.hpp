@@ -239,6 +239,7 @@ struct ShardLog::State {
   Duration replace_jitter;
   SeatSearch search;
   bool told_no_witness = false;
+  std::optional<ReleaseBallot> last_release;  // of a ballot that this seat has led
 
   // ---- shard_log.cpp
   void step(Instant now, const NodeId& from, const Message& message, StartNonce start, bool by_stand_in);
@@ -390,6 +391,9 @@ struct ShardLog::State {
   void follow_primary(Instant now);
   void leave_to_a_living_core(Instant now);
   void tick_transfer(Instant now);
+  bool may_release_ballot(Instant now) const;
+  void give_way(Instant now);
+  Duration head_start() const;
   void give_up_ballot(Instant now, const std::optional<NodeId>& to);
 
   // ---- member.cpp

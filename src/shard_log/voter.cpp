@@ -49,7 +49,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Append& message)
   }
   note_lead(now);
   if (promise.owes_another(now, message.ballot)) {  // rule L1; a higher ballot was elected all the same
-    if (leading() != nullptr && message.ballot > leading()->ballot) step_down(now);
+    if (leading() != nullptr && message.ballot > leading()->ballot) give_way(now);
     return;
   }
   const bool silent = promise.silent(now, message.ballot);
@@ -192,7 +192,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const ReleaseBallot& m
   promise.release(message.ballot);
   if (leader_ballot == message.ballot) {
     heard_at = Instant::long_ago();
-    not_before = std::max(not_before, now + interval());  // whom it was released for goes first
+    not_before = std::max(not_before, now + head_start());
   }
 }
 

@@ -75,7 +75,8 @@ constexpr Invariant invariants[] = {
      "write there",
      "regions/regions_run.cpp"},
     {"I37",
-     "a switchover loses no write, nor does a restart of the home; a promotion loses none from before the "
+     "a switchover lets no lease expire and loses no write, nor does a restart of the home; a promotion "
+     "loses none from before the "
      "time that it reports",
      "regions/ledger.cpp"},
     {"history", "answers, order and reads agree with the committed log, in real time", "history"},

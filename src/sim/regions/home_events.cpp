@@ -67,11 +67,27 @@ void RegionsRun::move_slot_unseen(NodeIndex /*primary*/) {
   if (settle("a slot migration")) ledger_.expect_writes(began_, cluster_.now(), "a slot migration");
 }
 
+std::uint64_t RegionsRun::lease_lapses() {
+  std::uint64_t lapses = 0;
+  for (NodeIndex node = 0; node < cluster_.size(); ++node)
+    lapses += cluster_.node(node).core().routing().lapses;
+  return lapses;
+}
+
+// A slow disk delays an election or a change of voters, which must not cost any server its lease.
+void RegionsRun::stall_disks_soon(Region region) {
+  cluster_.scheduler().after(up_to(milliseconds(1'500)), [this, region, stall = up_to(milliseconds(200))] {
+    for (const auto node : sides_[region]) cluster_.node(node).disk().stall_until(cluster_.now() + stall);
+  });
+}
+
 void RegionsRun::switch_over(NodeIndex primary) {
   const Region to = 1 - region_of(primary);
   const ShardId shard = cluster_.shard_of(primary);
   const auto full_syncs = cluster_.oracle().coverage.full_syncs;
+  const auto lapses = lease_lapses();
   if (rng_.below(3) == 0) move_slot(ledger_.any_slot());
+  stall_disks_soon(to);
   const auto reply = cluster_.call(any_of(sides_[to]), {"REGION", "SWITCHOVER"}).value_or("no reply");
   if (reply.find("The switchover is complete") == std::string::npos) return violate("liveness", reply);
   if (rng_.below(2) == 0) {  // One shard goes back, so that both regions are homes.
@@ -83,6 +99,7 @@ void RegionsRun::switch_over(NodeIndex primary) {
   ledger_.expect_writes(began_, cluster_.now(), "a switchover");
   if (cluster_.oracle().coverage.full_syncs != full_syncs)
     violate("I37", "a switchover has needed a full sync");
+  if (lease_lapses() != lapses) violate("I37", "a server has lost its lease during a switchover");
 }
 
 void RegionsRun::interrupt_switchover(NodeIndex primary) {

@@ -55,6 +55,8 @@ class RegionsRun {
   void move_slot(core::Slot slot);
   void disturb_replica(NodeIndex primary, NodeIndex replica);
   void move_slot_unseen(NodeIndex primary);
+  std::uint64_t lease_lapses();
+  void stall_disks_soon(Region region);
   void switch_over(NodeIndex primary);
   void interrupt_switchover(NodeIndex primary);
   void lose_new_home(NodeIndex primary);

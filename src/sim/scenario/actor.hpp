@@ -83,6 +83,7 @@ class Actor {
   void clock(const Words& words);
   void slew(const Words& words);
   void set_region(const Words& words);
+  void set_latency(const Words& words);
   void drain(const Words& words);
   void place_servers(const Words& words);
   void delay_replication(const Words& words);

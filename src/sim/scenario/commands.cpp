@@ -35,6 +35,8 @@ std::span<const Actor::Verb> Actor::verbs() {
       {{"slew <node> <rate>",
         "until it ends the clocks of its kernel, and so its timers, run at another rate than that of leases"},
        &Actor::slew},
+      {{"latency between regions <duration>", "everything that crosses between them takes this much longer"},
+       &Actor::set_latency},
       {{"region east|west <node>...", "sets their swim.region"}, &Actor::set_region},
       {{"drain <node>...", "sets their swim.drain"}, &Actor::drain},
       {{"place servers", "sets swim.shards 1 on every node, so that free servers become replicas"},
