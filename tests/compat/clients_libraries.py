@@ -59,6 +59,9 @@ BENCHMARK_ERRORS = [
 # What reaches the user of a library from a native cluster in the same way, and ought not to (tests/compat/clients --native).
 VALKEY_PY_FAULTS = [("^ResponseError: (MOVED|ASK|CLUSTERDOWN|TRYAGAIN) ", "with RESP3 its parser knows no errors of a cluster")]
 REDIS_PY_FAULTS = [("^AttributeError: .*has no attribute 'host'", "a transaction takes a broken connection for a MOVED; the client stays broken")]
+IOREDIS_FAULTS = [
+    ("^AbortError: Command aborted due to connection close", "a primary that has paused writes answers MULTI, and dies before EXEC"),
+]
 BENCHMARK_FAULTS = [
     ("could not find node with ID", "it keeps the primaries of its start, and ends when there is another"),
     ("it never ends, and keeps a processor busy", "its threads turn round closed connections after a primary's death"),
@@ -107,8 +110,8 @@ LIBRARIES = {
     for library in (
         Library("valkey-py", "python", "valkey", PYTHON, PYTHON_ERRORS, VALKEY_PY_FAULTS),
         Library("redis-py", "python", "redis", PYTHON_REDIS, PYTHON_ERRORS, REDIS_PY_FAULTS),
-        Library("ioredis", "node", "ioredis", NODE_MODULES, IOREDIS_ERRORS),
-        Library("iovalkey", "node", "iovalkey", NODE_MODULES, IOREDIS_ERRORS, resps=(2,)),
+        Library("ioredis", "node", "ioredis", NODE_MODULES, IOREDIS_ERRORS, IOREDIS_FAULTS),
+        Library("iovalkey", "node", "iovalkey", NODE_MODULES, IOREDIS_ERRORS, IOREDIS_FAULTS, resps=(2,)),
         Library("node-redis", "node", "redis", NODE_MODULES, NODE_REDIS_ERRORS),
         Library("valkey-glide", "node", "@valkey/valkey-glide", NODE_MODULES, GLIDE_ERRORS, GLIDE_FAULTS),
         Library("valkey-glide-subscribed", "node", "@valkey/valkey-glide", NODE_MODULES, GLIDE_ERRORS, GLIDE_FAULTS, (3,)),
