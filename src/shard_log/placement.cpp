@@ -15,7 +15,7 @@ bool ShardLog::State::is_too_far_to_vote(const NodeId& node) const {
 }
 
 // A switchover gives the new primary a vote, makes it the leader, and then moves the other votes. After each of these changes, a
-// remote server needs several round trips to renew its lease, which could run out if there were no renewal in between.
+// remote voter needs several round trips to renew its lease, which could run out if there were no renewal in between.
 bool ShardLog::State::remote_voter_awaits_lease(Instant now) const {
   const auto& office = *leading();
   const auto awaits_lease = [&](const Voter& voter) {

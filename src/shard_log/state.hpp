@@ -8,7 +8,8 @@
 //   election.cpp        pre-vote, prepare, adoption (the no-op, S1)
 //   replication.cpp     the leader's entries, heartbeats, commit (L2)
 //   lease_length.cpp    leases shorter than T where members are punctual
-//   settlement.cpp      the leader's book of leases: grants, settled, ended (L3, L4, L10), transfer (L9)
+//   settlement.cpp      the leader's book of leases: grants, settled, ended (L3, L4, L10)
+//   transfer.cpp        how a leader hands over to another voter (L9)
 //   member.cpp          this node's Core: lease, notifications, proposals (L4b, L5, L8)
 //   seal.cpp            seal, copy, start (S1 to S5)
 //   member_changes.cpp  requests to add and remove members, and the change of voters that follows
@@ -39,92 +40,11 @@
 #include "shard_log/quorum.hpp"
 #include "shard_log/reconfiguration.hpp"
 #include "shard_log/register_state.hpp"
+#include "shard_log/roles.hpp"
 #include "shard_log/shard_log.hpp"
 #include "shard_log/voter_choice.hpp"
 
 namespace vswim::shard_log {
-
-struct Follower {};
-
-struct Candidate {
-  Ballot ballot;
-  bool preparing = false;  // else asking for pre-votes
-  Instant since;
-  Instant retry_at;
-  Ballot released;                       // stands on a ballot given up in our favour
-  std::set<NodeId> granted;              // pre-votes, then promises; self by its durable promise
-  std::map<NodeId, Revision> committed;  // of those who promised
-  std::map<NodeId, Instant> install_at;  // pace of Installs to voters that are an epoch behind
-  std::optional<Promised> best;          // the newest log of the quorum when it is not our own
-  Instant released_until = Instant::long_ago();
-};
-
-struct Peer {  // a member as its leader sees it
-  Voter voter;
-  Epoch epoch;
-  Instant supported = Instant::long_ago();  // L2: it supports this ballot for T from then
-  Instant heard = Instant::long_ago();
-  std::optional<Revision> committed;  // where entries can begin for it
-  Revision matched = 0;               // durable there under this ballot
-  Revision sent = 0;
-  std::uint32_t in_flight = 0;
-  Revision told_committed = 0;
-  Revision told_settled = 0;
-  Instant told_at = Instant::long_ago();  // the last Append left
-  Instant retry_at = Instant::long_ago();
-};
-
-struct InstallRound {  // of a committed Seal
-  Configuration next;
-  Snapshot snapshot;
-  Instant since;
-  PersistSequence written;  // our own copy is durable from here on, when we are a member of `next`
-  bool member = false;
-  bool others_wait = false;       // until one that can lead `next` has it
-  std::map<NodeId, Instant> own;  // voters that took our Install: its send time (S3, S4)
-};
-
-struct Transfer {
-  NodeId to;
-  Instant give_up;
-  std::optional<Ticket> release;  // this node stops: answered by Released
-};
-
-struct Change {
-  bool add = true;
-  NodeId node;
-  VoterUuid uuid;
-  Instant since;
-  struct Requester {
-    NodeId node;
-    StartNonce start;
-    Ticket request;
-  };
-  std::vector<Requester> requesters;
-};
-
-struct Leader {
-  Ballot ballot;
-  Instant since;
-  bool finishing = false;  // S1: the log was adopted with a Seal
-  bool active = false;     // no-op committed: may acknowledge and grant (L4)
-  Revision noop = 0;
-  std::map<NodeId, Peer> peers;
-  LeaseTable table;
-  std::optional<Instant> frozen;  // S2
-  std::optional<InstallRound> install;
-  std::optional<Transfer> transfer;
-  Instant heartbeat_at;
-  Duration lease;  // what heartbeats bind for, T at most, since
-  Instant lease_since = Instant::long_ago();
-  Instant seal_wanted_at = Instant::long_ago();
-  std::map<NodeId, RegisterState::Newest> logged;         // newest proposal in the log, by proposer
-  std::deque<std::pair<Revision, Instant>> commit_times;  // of what somebody with a lease may still not show
-  std::optional<NodeId> predecessor;                      // led before us, and was not heard of since
-  std::deque<Change> changes;
-  Instant follow_at = Instant::long_ago();  // earliest next hand-over to the primary
-  NodeId preferred;                         // a learner that should lead needs a voter's seat first
-};
 
 struct Pending {  // a proposal of this node's Core
   ProposalSequence sequence;
@@ -239,7 +159,7 @@ struct ShardLog::State {
   Duration replace_jitter;
   SeatSearch search;
   bool told_no_witness = false;
-  std::optional<ReleaseBallot> last_release;  // of a ballot that this seat has led
+  std::optional<ReleasedBallot> last_release;
 
   // ---- shard_log.cpp
   void step(Instant now, const NodeId& from, const Message& message, StartNonce start, bool by_stand_in);
@@ -388,12 +308,15 @@ struct ShardLog::State {
   void report_peers(Instant now);
   void judge_absent(Instant now, const NodeId& node);
   void report(const NodeId& node, bool ended_lease);
+
+  // ---- transfer.cpp
   void follow_primary(Instant now);
   void leave_to_a_living_core(Instant now);
   void tick_transfer(Instant now);
   bool may_release_ballot(Instant now) const;
   void give_way(Instant now);
   Duration head_start() const;
+  void repeat_release(Instant now, const NodeId& to);
   void give_up_ballot(Instant now, const std::optional<NodeId>& to);
 
   // ---- member.cpp
