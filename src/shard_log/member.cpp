@@ -126,10 +126,10 @@ void ShardLog::State::send_proposals(Instant now, std::size_t first) {
       message.after = proposal.sequence;
       continue;
     }
-    bytes += proposal.bytes;
+    bytes += proposal.bytes + proposal.unaffected.size() * sizeof(NodeId);
     if (!message.proposals.empty() && bytes > settings.batch_bytes_max) break;
     proposal.sent = true;
-    message.proposals.push_back({proposal.sequence, proposal.batch});
+    message.proposals.push_back({proposal.sequence, proposal.batch, proposal.unaffected});
   }
   if (message.proposals.empty()) return;
   if (own) return take_proposals(now, seat.node, seat.start, message.after, message.proposals);

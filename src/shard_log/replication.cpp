@@ -312,6 +312,8 @@ void ShardLog::State::take_proposals(Instant now, const NodeId& proposer, StartN
     entry.sequence = proposal.sequence;
     entry.batch = proposal.batch;
     append_entry(office, std::move(entry));
+    if (!proposal.unaffected.empty() && VSWIM_RULE(region_quick_failover))
+      office.unaffected[log.last()] = proposal.unaffected;
   }
   advance(now);
 }

@@ -89,19 +89,23 @@ void ShardLog::State::serve_own_core(Instant now) {
   if (const auto d = grant(now, seat.node, request)) take_lease(now, request.number, *d);
 }
 
-// Rule L14: a proposal of the leader's own Core does not wait for the members that it leaves unaffected. All entries before it must be
+// Rule L14: a successful proposal does not wait for the members that it leaves unaffected. All entries before it must be
 // settled or empty, because those members need not have applied them either.
 Revision ShardLog::State::settled_without_unaffected(Instant now, Revision reached) const {
   const auto is_empty = [&](Revision revision) {
     const auto* entry = log.at(revision);
     return entry != nullptr && entry->batch.empty();
   };
-  for (const auto& proposal : pending) {
-    if (proposal.unaffected.empty() || !proposal.result) continue;
-    const Revision revision = proposal.result->revision;
+  const auto has_succeeded = [&](const Entry* entry) {
+    if (entry == nullptr) return false;
+    const auto result = registers.result(entry->proposer, entry->proposer_start, entry->sequence);
+    return result && result->matched;
+  };
+  for (const auto& [revision, unaffected] : leading()->unaffected) {
+    if (!has_succeeded(log.at(revision))) continue;
     Revision next = reached + 1;
     while (next < revision && is_empty(next)) ++next;
-    if (next == revision && leading()->table.settled(now, revision, proposal.unaffected) == revision)
+    if (next == revision && leading()->table.settled(now, revision, unaffected) == revision)
       reached = revision;
   }
   return reached;
@@ -123,6 +127,7 @@ void ShardLog::State::settle(Instant now) {
   const auto newest = settled_without_unaffected(now, std::max(reached, settled));
   if (newest == settled) return;
   settled = newest;
+  office->unaffected.erase(office->unaffected.begin(), office->unaffected.upper_bound(settled));
   notify_settled(false);
   answer_settled();
   // The votes of the dead go as soon as a successor is named, not a tick later: that one may die next. Not

@@ -81,7 +81,8 @@ auto add(Builder& b, const sl::Propose& m) {
   std::vector<flatbuffers::Offset<fbl::Proposal>> list;
   for (const auto& proposal : m.proposals) {
     const auto batch = add_batch(b, proposal.batch);
-    list.push_back(fbl::CreateProposal(b, proposal.sequence.value, batch));
+    const auto unaffected = add_members(b, proposal.unaffected);
+    list.push_back(fbl::CreateProposal(b, proposal.sequence.value, batch, unaffected));
   }
   const auto proposals = b.CreateVector(list);
   return fbl::CreatePropose(b, m.start.value, proposals, m.after.value);
@@ -224,7 +225,8 @@ sl::Propose read(LogReader& in, const fbl::Propose& t) {
   in.require(t.proposals()->size() <= sl::proposals_in_flight_max);
   if (!in.ok()) return m;
   for (const auto* proposal : *t.proposals()) {
-    m.proposals.push_back({{proposal->sequence()}, in.batch(proposal->batch())});
+    m.proposals.push_back(
+        {{proposal->sequence()}, in.batch(proposal->batch()), in.members(proposal->unaffected())});
     in.require(m.proposals.size() == 1 ||
                m.proposals[m.proposals.size() - 2].sequence < m.proposals.back().sequence);
   }

@@ -78,6 +78,15 @@ flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<fbl::Write>>> add_ba
   return builder.CreateVector(writes);
 }
 
+flatbuffers::Offset<flatbuffers::Vector<const fbs::Id20*>> add_members(
+    flatbuffers::FlatBufferBuilder& builder, const std::vector<NodeId>& members) {
+  if (members.empty()) return {};
+  std::vector<fbs::Id20> ids;
+  ids.reserve(members.size());
+  for (const auto& member : members) ids.push_back(to_flat(member));
+  return builder.CreateVectorOfStructs(ids);
+}
+
 flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<fbl::Entry>>> add_entries(
     Builder& builder, const std::vector<shard_log::Entry>& entries) {
   if (entries.empty()) return {};
@@ -128,6 +137,13 @@ shard_log::Configuration LogReader::configuration(const fbl::Configuration* flat
     configuration.voters.push_back(voter);
   }
   return configuration;
+}
+
+std::vector<NodeId> LogReader::members(const flatbuffers::Vector<const fbs::Id20*>* flat) {
+  std::vector<NodeId> members;
+  if (flat == nullptr || !take(flat->size(), sizeof(fbs::Id20))) return members;
+  for (const auto* member : *flat) members.push_back(from_flat<NodeId>(*member));
+  return members;
 }
 
 shard_log::Snapshot LogReader::snapshot(const fbl::Snapshot* flat) {

@@ -22,6 +22,8 @@ flatbuffers::Offset<fbl::Snapshot> add_snapshot(flatbuffers::FlatBufferBuilder& 
                                                 const std::optional<shard_log::Snapshot>& snapshot);
 flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<fbl::Write>>> add_batch(
     flatbuffers::FlatBufferBuilder& builder, const shard_log::Batch& batch);
+flatbuffers::Offset<flatbuffers::Vector<const fbs::Id20*>> add_members(
+    flatbuffers::FlatBufferBuilder& builder, const std::vector<NodeId>& members);
 flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<fbl::Entry>>> add_entries(
     flatbuffers::FlatBufferBuilder& builder, const std::vector<shard_log::Entry>& entries);
 
@@ -37,6 +39,7 @@ class LogReader {
   std::optional<shard_log::Snapshot> maybe_snapshot(const fbl::Snapshot* flat);
   shard_log::Batch batch(const flatbuffers::Vector<flatbuffers::Offset<fbl::Write>>* flat);
   std::vector<shard_log::Entry> entries(const flatbuffers::Vector<flatbuffers::Offset<fbl::Entry>>* flat);
+  std::vector<NodeId> members(const flatbuffers::Vector<const fbs::Id20*>* flat);
   Duration duration(std::int64_t ns);  // 0 to a day
   Instant instant(std::int64_t ns);    // an echo: far from the ends, so that arithmetic cannot overflow
   shard_log::Role role(std::uint8_t number);

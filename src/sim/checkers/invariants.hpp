@@ -72,7 +72,7 @@ constexpr Invariant invariants[] = {
      "regions/ledger.cpp"},
     {"I36",
      "a shard's primary, votes and confirmations stay at home, and a partition between regions fails no "
-     "write there",
+     "write and delays no failover there",
      "regions/regions_run.cpp"},
     {"I37",
      "a switchover lets no lease expire and loses no write, nor does a restart of the home; a promotion "

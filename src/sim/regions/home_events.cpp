@@ -3,14 +3,29 @@
 
 namespace vswim::sim {
 
+// One replica lags, so the successor may not be the server that leads the log. It must not wait for the remote leases to expire.
+void RegionsRun::kill_primary_during_partition(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  const NodeIndex lagging = any_of(members(shard, region_of(primary)));
+  cluster_.network().delay_replication(primary, lagging, cluster_.now() + milliseconds(100));
+  cluster_.run_for(milliseconds(50));
+  cluster_.split(sides_[0], sides_[1]);
+  cluster_.crash(primary);
+  cluster_.node(primary).say_last_words({});
+  cluster_.run_for(world_.lease_ttl / 2);
+  if (!cluster_.primary_of(shard)) violate("I36", "a failover at home has waited for the other region");
+}
+
 void RegionsRun::lose_primary(NodeIndex primary) {
   const ShardId shard = cluster_.shard_of(primary);
-  const auto kind = rng_.below(3);
+  const auto kind = rng_.below(4);
   if (kind == 0) {
     cluster_.crash(primary);
     cluster_.node(primary).say_last_words({});
   } else if (kind == 1) {
     cluster_.stop(primary, seconds(3));
+  } else if (kind == 2) {
+    kill_primary_during_partition(primary);
   } else {  // It stays in touch with a replica, for whose copy it must not vouch.
     const NodeIndex companion = any_of(members(shard, 1 - region_of(primary)));
     ledger_.checks_reads = !world_.serve_without_majority;  // That setting allows split brain here.

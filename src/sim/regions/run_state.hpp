@@ -50,6 +50,7 @@ class RegionsRun {
   std::vector<NodeIndex> members(const ShardId& shard, Region region);
 
   // home_events.cpp
+  void kill_primary_during_partition(NodeIndex primary);
   void lose_primary(NodeIndex primary);
   void cut_link(NodeIndex primary);
   void move_slot(core::Slot slot);

@@ -61,7 +61,7 @@ struct ShardLogSamples {
         LeaseRequest{{2}, {3}, {4}, 5, false, 6},
         LeaseGrant{{2}, ballot(), {3}, {4}, milliseconds(800), 9},
         LeaseRelease{{3}, {4}, ballot(), true},
-        Propose{{3}, {8}, {{{9}, batch()}, {{10}, {}}}},
+        Propose{{3}, {8}, {{{9}, batch(), {rng.id<NodeId>(), rng.id<NodeId>()}}, {{10}, {}}}},
         SeatRequest{Role::data},
         SeatOffer{rng.id<VoterUuid>(), {5}},
         Install{configuration(), ballot(), Instant{8}, seconds(2), snapshot()},
