@@ -9,15 +9,21 @@ constexpr std::uint32_t ranks_max = 16;         // more would only wait longer t
 constexpr std::uint32_t rank_without_core = 8;  // a mover's old seat leads only when nobody else does
 constexpr Duration reply_margin = milliseconds(1);
 constexpr std::uint64_t doublings_max = 5;  // 16 T: a disk that is slower than that is as good as dead
-
-// A promise takes two syncs one after the other, the candidate's and the voter's. With disks that are slower
-// than usual every further ballot since the last one that had a leader waits twice as long for its promises,
-// or no election would ever be won.
-Duration patience(Duration first, const Ballot& standing, const Ballot& led) {
-  const auto futile = standing.round > led.round ? standing.round - led.round - 1 : 0;
-  return first * (std::int64_t{1} << std::min(futile, doublings_max));
-}
 }  // namespace
+
+Duration ShardLog::State::sync_time(Instant now) const {
+  return VSWIM_RULE(slow_disk) ? std::min(sync_timer.duration(now), settings.lease_ttl) : Duration{};
+}
+
+// Returns how long the candidate of the promised ballot may take to win. It needs two syncs in sequence, its own and a voter's, and
+// one of them may have to wait for an earlier sync. Other disks may be slower than this one, so the time doubles with every ballot that
+// has failed since the last leader.
+Duration ShardLog::State::time_to_win(Instant now, Duration usual) const {
+  const auto round = promise.promised().round;
+  const auto led = std::max(log.accepted(), installed_by).round;
+  const auto failed = round > led ? round - led - 1 : 0;
+  return usual * (std::int64_t{1} << std::min(failed, doublings_max)) + sync_time(now) * 3;
+}
 
 Instant ShardLog::State::stand_at() const {
   if (!may_lead() || leading() != nullptr || standing() != nullptr) return Instant::never();
@@ -52,7 +58,7 @@ void ShardLog::State::stand(Instant now) {
   if (leader_fell())
     return prepare(now, fallen);  // who has not heard of it takes our word, as in a hand-over
   Candidate candidate;
-  candidate.since = now;
+  candidate.since = pre_vote_at = now;
   role = std::move(candidate);
   ask_again(now);
 }
@@ -82,8 +88,7 @@ void ShardLog::State::ask_again(Instant now) {
     candidate.granted = {seat.node};
     candidate.retry_at = now + interval() + stand_jitter;
   } else {
-    const auto led = std::max(log.accepted(), installed_by);
-    if (now - candidate.since > patience(fraction(2), candidate.ballot, led)) return abandon(now, interval());
+    if (now - candidate.since > time_to_win(now, fraction(2))) return abandon(now, interval());
     candidate.retry_at = now + interval() / 2;
   }
   for (const auto& voter : configuration.voters) {

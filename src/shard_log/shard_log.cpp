@@ -37,6 +37,7 @@ void ShardLog::State::after_input(Instant now) {
   }
   flush(now);
   compact_if_long();
+  if (!out.durable(vow)) sync_timer.on_written(now, vow);
   if (leaving && (now >= leaving->limit || (leader && leading() == nullptr && !vote_can_go()))) {
     request_lease(now);  // A former leader has yet to tell its successor that it stops.
     end_leaving();
@@ -94,6 +95,7 @@ void ShardLog::on_persisted(Instant now, PersistSequence upto) {
   state_->clock = now;
   state_->log.on_persisted(upto);
   state_->promise.on_persisted(upto);
+  state_->sync_timer.on_persisted(now, upto);
   state_->try_win(now);
   state_->advance(now);
   state_->after_input(now);

@@ -42,6 +42,7 @@
 #include "shard_log/register_state.hpp"
 #include "shard_log/roles.hpp"
 #include "shard_log/shard_log.hpp"
+#include "shard_log/sync_timer.hpp"
 #include "shard_log/voter_choice.hpp"
 
 namespace vswim::shard_log {
@@ -116,6 +117,11 @@ struct ShardLog::State {
   bool rank_advised = false;
   Epoch told_epoch;  // of the last ConfigurationChanged
   Epoch waited_for;  // an Install of this epoch was waited for
+
+  // These adapt elections to slow disks.
+  SyncTimer sync_timer;
+  Instant pre_vote_at = Instant::long_ago();  // the latest one since a ballot was last released
+  std::uint32_t failed_transfers = 0;
 
   // leases shorter than T
   Punctuality punctuality;
@@ -211,8 +217,7 @@ struct ShardLog::State {
   }
   template <class Record_>
   void log_record(Record_ record) {
-    vow = out.record(std::move(record));
-    promise.mark(vow);
+    vow_record(std::move(record));
     log.mark(vow);
   }
 
@@ -255,6 +260,8 @@ struct ShardLog::State {
   Instant stand_at() const;
   void stand(Instant now);
   void prepare(Instant now, const Ballot& released);
+  Duration sync_time(Instant now) const;
+  Duration time_to_win(Instant now, Duration usual) const;
   Ballot next_ballot() const;
   void ask_again(Instant now);
   void send_prepare(const NodeId& to);
@@ -315,7 +322,8 @@ struct ShardLog::State {
   void tick_transfer(Instant now);
   bool may_release_ballot(Instant now) const;
   void give_way(Instant now);
-  Duration head_start() const;
+  Duration head_start(Instant now) const;
+  void adapt_head_start(Instant now);
   void repeat_release(Instant now, const NodeId& to);
   void give_up_ballot(Instant now, const std::optional<NodeId>& to);
 

@@ -79,17 +79,28 @@ void ShardLog::State::give_way(Instant now) {
   step_down(now);
 }
 
-// After a ballot has been released, the voters wait this long for a chosen successor to run for leader. If that may be in another region,
-// they allow T/4 more for a round trip.
-Duration ShardLog::State::head_start() const {
+// After a ballot has been released, the voters wait this long for a chosen successor to sync its ballot and run for leader. If the
+// successor may be in another region, they allow T/4 more for a round trip.
+Duration ShardLog::State::head_start(Instant now) const {
   const auto is_remote = [&](const Voter& voter) {
     return voter.role == Role::data && remote.contains(voter.node);
   };
   const bool is_far = std::ranges::any_of(configuration.voters, is_remote) && VSWIM_RULE(region_head_start);
-  return interval() + (is_far ? fraction(4) : Duration{});
+  return interval() * (std::int64_t{1} << failed_transfers) + sync_time(now) * 2 +
+         (is_far ? fraction(4) : Duration{});
+}
+
+// A transfer needs no pre-vote. If there has just been one, the last successor may have lost the race because its disk is slower than
+// the others. It would lose every time, unless its head start grows.
+void ShardLog::State::adapt_head_start(Instant now) {
+  constexpr std::uint32_t most_doublings = 4;
+  const bool has_failed = now < std::exchange(pre_vote_at, Instant::long_ago()) + settings.lease_ttl * 10;
+  failed_transfers =
+      has_failed && VSWIM_RULE(slow_successor) ? std::min(failed_transfers + 1, most_doublings) : 0;
 }
 
 void ShardLog::State::give_up_ballot(Instant now, const std::optional<NodeId>& to) {
+  adapt_head_start(now);
   note_lead(now);
   const auto ballot = leading()->ballot;
   last_release = {{configuration.epoch, ballot}, to, now + settings.lease_ttl};
@@ -103,7 +114,7 @@ void ShardLog::State::give_up_ballot(Instant now, const std::optional<NodeId>& t
   leader.reset();
   out.event(LeaderChanged{std::nullopt, ballot});
   heard_at = Instant::long_ago();
-  not_before = now + head_start() + interval();
+  not_before = now + head_start(now) + interval();
 }
 
 // A server that has missed the release is still bound to the old ballot. It cannot follow the next leader, and keeps asking this node

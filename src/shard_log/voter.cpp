@@ -137,12 +137,14 @@ void ShardLog::State::on(Instant now, const NodeId& from, const PreVote& message
   if (ended || message.epoch < configuration.epoch) return answer_moved(from);
   if (message.epoch == configuration.epoch && (!may_lead(from) || !is_voter())) return;
   note_lead(now);
+  pre_vote_at = now;
   if (message.ballot <= promise.promised()) {  // it has to know whom to outrank, or it asks for ever
     return out.send(from, Refused{configuration.epoch, message.ballot, seat.uuid, promise.promised(),
                                   promise.wait(now, message.ballot)});
   }
   PreVoted answer{configuration.epoch, message.ballot, seat.uuid, false, promise.free_at() - now};
-  const bool other_stands = promise.promised().node != from && promise.promised_at() + interval() > now;
+  const bool other_stands =
+      promise.promised().node != from && promise.promised_at() + time_to_win(now, interval()) > now;
   if (promise.free_at() <= now) {
     answer.wait = other_stands ? interval() : Duration{};
     answer.granted = !other_stands;
@@ -191,8 +193,8 @@ void ShardLog::State::on(Instant now, const NodeId& from, const ReleaseBallot& m
   if (from != message.ballot.node || message.epoch != configuration.epoch || ended) return;
   promise.release(message.ballot);
   if (leader_ballot == message.ballot) {
-    heard_at = Instant::long_ago();
-    not_before = std::max(not_before, now + head_start());
+    if (std::exchange(heard_at, Instant::long_ago()) != Instant::long_ago()) adapt_head_start(now);
+    not_before = std::max(not_before, now + head_start(now));
   }
 }
 

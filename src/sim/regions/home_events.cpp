@@ -3,7 +3,7 @@
 
 namespace vswim::sim {
 
-// One replica lags, so the successor may not be the server that leads the log. It must not wait for the remote leases to expire.
+// One replica lags, so the successor may not be the server that leads the log. The successor must not wait for the remote leases to expire.
 void RegionsRun::kill_primary_during_partition(NodeIndex primary) {
   const ShardId shard = cluster_.shard_of(primary);
   const NodeIndex lagging = any_of(members(shard, region_of(primary)));
@@ -115,6 +115,22 @@ void RegionsRun::switch_over(NodeIndex primary) {
   if (cluster_.oracle().coverage.full_syncs != full_syncs)
     violate("I37", "a switchover has needed a full sync");
   if (lease_lapses() != lapses) violate("I37", "a server has lost its lease during a switchover");
+}
+
+// Most disks stay slow. The failover may interrupt the service several times, but the interruptions must come to an end.
+void RegionsRun::fail_over_on_slow_disks(NodeIndex primary) {
+  const ShardId shard = cluster_.shard_of(primary);
+  const Duration latency = milliseconds(150) + up_to(milliseconds(350));
+  for (NodeIndex node = 0; node < cluster_.size(); ++node) {
+    if (rng_.below(4) != 0) cluster_.node(node).disk().set_pace({latency, latency});
+  }
+  cluster_.call(any_of(members(shard, rng_.below(2))), {"FAILOVER"});
+  cluster_.run_for(seconds(40));
+  if (cluster_.wait_until([&] { return !cluster_.primary_of(shard); }, seconds(10)))
+    violate("liveness", "a shard with slow disks does not recover from a planned failover");
+  for (NodeIndex node = 0; node < cluster_.size(); ++node) cluster_.node(node).disk().set_pace({});
+  if (settle("a failover on slow disks"))
+    ledger_.expect_writes(began_, cluster_.now(), "a failover on slow disks");
 }
 
 void RegionsRun::interrupt_switchover(NodeIndex primary) {

@@ -94,10 +94,10 @@ void RegionsRun::run_single_events() {
                    &RegionsRun::promote_after_unlogged_move, &RegionsRun::forget_promoted_region,
                    &RegionsRun::rebuild_lost_region, &RegionsRun::create_cluster_at_lost_address});
   for (int weight = 0; has_slow_links() && weight < 4; ++weight)
-    events.insert(
-        events.end(),
-        {&RegionsRun::slow_down_home, &RegionsRun::restart_home, &RegionsRun::promote_beside_newer_region,
-         &RegionsRun::restart_chosen_replica, &RegionsRun::promote_beside_busy_primary});
+    events.insert(events.end(),
+                  {&RegionsRun::slow_down_home, &RegionsRun::fail_over_on_slow_disks,
+                   &RegionsRun::restart_home, &RegionsRun::promote_beside_newer_region,
+                   &RegionsRun::restart_chosen_replica, &RegionsRun::promote_beside_busy_primary});
   for (int weight = 0; has_untimely_moves() && weight < 4; ++weight)
     events.insert(events.end(),
                   {&RegionsRun::undo_switchover, &RegionsRun::move_home_to_small_servers,

@@ -63,6 +63,7 @@ class RegionsRun {
   void lose_new_home(NodeIndex primary);
   void recover_home(const ShardId& shard, Region home);
   void outdate_home(NodeIndex primary);
+  void fail_over_on_slow_disks(NodeIndex primary);
   void slow_down_home(NodeIndex primary);
   void restart_home(NodeIndex primary);
 
