@@ -104,6 +104,8 @@ void ShardLog::State::propose(Instant now, const Pending& proposal) {
   if (pending.size() >= pending_max)
     return done(proposal, contract::Outcome::failed, 0, "too many proposals wait");
   pending.push_back(proposal);
+  std::erase_if(pending.back().unaffected,
+                [&](const NodeId& node) { return find_voter(configuration, node) == nullptr; });
   std::size_t unanswered = 0;
   for (const auto& other : pending) unanswered += other.result ? 0 : 1;
   if (unanswered <= proposals_in_flight_max) send_proposals(now, pending.size() - 1);
@@ -120,7 +122,8 @@ void ShardLog::State::send_proposals(Instant now, std::size_t first) {
   std::size_t under_way = 0;
   for (std::size_t i = 0; i < pending.size() && under_way < proposals_in_flight_max; ++i) {
     auto& proposal = pending[i];
-    if (proposal.result) continue;
+    // A committed proposal is sent again if a new leader needs its list of unaffected members to settle it.
+    if (proposal.result && proposal.unaffected.empty()) continue;
     ++under_way;
     if (i < first) {
       message.after = proposal.sequence;

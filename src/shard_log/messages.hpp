@@ -133,8 +133,8 @@ struct LeaseRelease {
 struct Proposal {
   ProposalSequence sequence;
   Batch batch;
-  std::vector<NodeId>
-      unaffected{};  // The entry may be settled before these members have applied it (rule L14).
+  // The entry may be settled before these members have applied it (rule L14).
+  std::vector<NodeId> unaffected{};
   friend bool operator==(const Proposal&, const Proposal&) = default;
 };
 // Sequences of one life are logged in order and never skipped: `after` is the newest one before these that

@@ -303,6 +303,8 @@ void ShardLog::State::take_proposals(Instant now, const NodeId& proposer, StartN
   if (start > logged.start) logged = {start, {}};
   if (logged.sequence < after) return;
   for (const auto& proposal : proposals) {
+    if (!proposal.unaffected.empty() && VSWIM_RULE(region_quick_failover))
+      office.unaffected[{proposer, start, proposal.sequence}] = proposal.unaffected;
     if (proposal.sequence <= logged.sequence) continue;
     const bool full = log.last() - registers.revision() >= settings.tail_entries_max;
     if (full || bytes_of(proposal.batch) > settings.batch_bytes_max) break;
@@ -312,8 +314,6 @@ void ShardLog::State::take_proposals(Instant now, const NodeId& proposer, StartN
     entry.sequence = proposal.sequence;
     entry.batch = proposal.batch;
     append_entry(office, std::move(entry));
-    if (!proposal.unaffected.empty() && VSWIM_RULE(region_quick_failover))
-      office.unaffected[log.last()] = proposal.unaffected;
   }
   advance(now);
 }

@@ -88,11 +88,12 @@ struct Leader {
   Instant seal_wanted_at = Instant::long_ago();
   std::map<NodeId, RegisterState::Newest> logged;         // newest proposal in the log, by proposer
   std::deque<std::pair<Revision, Instant>> commit_times;  // of what somebody with a lease may still not show
-  std::map<Revision, std::vector<NodeId>> unaffected;     // from the proposals that are not settled yet
   std::optional<NodeId> predecessor;                      // led before us, and was not heard of since
   std::deque<Change> changes;
   Instant follow_at = Instant::long_ago();  // earliest next hand-over to the primary
   NodeId preferred;                         // a learner that should lead needs a voter's seat first
+  // For each recent proposal, these are the members that it need not wait for (rule L14).
+  std::map<std::tuple<NodeId, StartNonce, ProposalSequence>, std::vector<NodeId>> unaffected;
 };
 
 struct

@@ -96,13 +96,13 @@ Revision ShardLog::State::settled_without_unaffected(Instant now, Revision reach
     const auto* entry = log.at(revision);
     return entry != nullptr && entry->batch.empty();
   };
-  const auto has_succeeded = [&](const Entry* entry) {
-    if (entry == nullptr) return false;
-    const auto result = registers.result(entry->proposer, entry->proposer_start, entry->sequence);
-    return result && result->matched;
-  };
-  for (const auto& [revision, unaffected] : leading()->unaffected) {
-    if (!has_succeeded(log.at(revision))) continue;
+  std::map<Revision, std::span<const NodeId>> succeeded;
+  for (const auto& [proposal, unaffected] : leading()->unaffected) {
+    const auto& [proposer, start, sequence] = proposal;
+    if (const auto result = registers.result(proposer, start, sequence); result && result->matched)
+      succeeded[result->revision] = unaffected;
+  }
+  for (const auto& [revision, unaffected] : succeeded) {
     Revision next = reached + 1;
     while (next < revision && is_empty(next)) ++next;
     if (next == revision && leading()->table.settled(now, revision, unaffected) == revision)
@@ -127,7 +127,7 @@ void ShardLog::State::settle(Instant now) {
   const auto newest = settled_without_unaffected(now, std::max(reached, settled));
   if (newest == settled) return;
   settled = newest;
-  office->unaffected.erase(office->unaffected.begin(), office->unaffected.upper_bound(settled));
+  if (settled == log.last()) office->unaffected.clear();
   notify_settled(false);
   answer_settled();
   // The votes of the dead go as soon as a successor is named, not a tick later: that one may die next. Not

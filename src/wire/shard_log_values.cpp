@@ -141,7 +141,9 @@ shard_log::Configuration LogReader::configuration(const fbl::Configuration* flat
 
 std::vector<NodeId> LogReader::members(const flatbuffers::Vector<const fbs::Id20*>* flat) {
   std::vector<NodeId> members;
-  if (flat == nullptr || !take(flat->size(), sizeof(fbs::Id20))) return members;
+  if (flat == nullptr) return members;
+  require(flat->size() <= shard_log::voters_max);
+  if (!ok_ || !take(flat->size(), sizeof(fbs::Id20))) return members;
   for (const auto* member : *flat) members.push_back(from_flat<NodeId>(*member));
   return members;
 }
