@@ -169,7 +169,9 @@ void Election::step() {
       return false;
     const bool is_far = is_too_far_to_take_over(local_, peer);
     if (is_far && !uses_.eligibility.may_be_outdated()) return false;
-    return (view_.is_alive(peer) && !clock_.due(exchanging->deadline)) ||
+    const Duration round_trip =
+        regions_differ(settings_.region, local_.region_of(peer)) ? settings_.lease_ttl / 4 : Duration{};
+    return (view_.is_alive(peer) && !clock_.due(exchanging->deadline + round_trip)) ||
            (is_far && !clock_.due(remote_deadline));
   };
   if (std::ranges::none_of(local_.shard_members(), is_awaited)) return decide(since);

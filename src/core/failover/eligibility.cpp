@@ -52,7 +52,11 @@ bool was_away(const LocalNode& local) {
 
 bool is_too_far_to_take_over(const LocalNode& local, const NodeId& node) {
   const auto& list = local.log.in_sync();
-  return local.is_remote(node) && !(list && list->value.nodes.contains(node));
+  const auto& named = local.log.primaryship();
+  const bool is_beside_primary = named && named->node != node &&
+                                 local.region_of(node) == local.region_of(named->node) &&
+                                 VSWIM_RULE(region_new_home_replica);
+  return local.is_remote(node) && !is_beside_primary && !(list && list->value.nodes.contains(node));
 }
 
 bool has_newer_remote_copy(const LocalNode& local, const NodeId& node, const DataVersion& version) {

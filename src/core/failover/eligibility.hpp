@@ -83,7 +83,8 @@ inline CopyGrade grade_against_restarted(bool is_empty) {
 std::uint64_t loaded_term(const LocalNode& local);
 std::uint64_t candidate_offset(const LocalNode& local);
 
-// A remote replica takes over only during a switchover, while the log lists it as having the confirmed writes.
+// A remote replica takes over only during a switchover: if it is in the region of the new primary, or if the log lists it as having
+// the confirmed writes.
 bool is_too_far_to_take_over(const LocalNode& local, const NodeId& node);
 bool has_newer_remote_copy(const LocalNode& local, const NodeId& node, const DataVersion& version);
 
