@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """SWIM.REGION PROMOTE and the return of the lost region, in two regions that are 80 ms apart."""
 import contextlib
+import json
 import os
 import time
 
@@ -403,10 +404,26 @@ def test_a_forced_promotion_replaces_a_serving_primary_that_no_replica_can_reach
         wait_until(lambda: primary.call("SET", "key", "value"), "a write")
         cluster.wait_replicated()
         stop_replicating(remote)
+        wait_until(lambda: remote.replication()["master_link_status"] == "down", "replication stops")
+        primary.call("SET", "key", "dropped")
+
+        def knows_that_it_is_behind():
+            (shard,) = remote.call("CLUSTER", "SHARDS")
+            offsets = [node[node.index("replication-offset") + 1] for node in shard[shard.index("nodes") + 1]]
+            return max(offsets) > int(remote.replication()["slave_repl_offset"])
+
+        wait_until(knows_that_it_is_behind, "the replica hears of the write", LIMIT_S)
         check_refusal(remote, PROMOTE, "has a primary that still serves")
+        promoted_ms = 1000 * time.time()
         move(remote, *PROMOTE, "FORCE")
         cluster.wait_homes(cluster.west)
         equal(remote.call("GET", "key"), "value", "the key")
+
+        def dropped_writes():
+            return json.loads(remote.call("SWIM.STATUS", "JSON"))["shards"][0].get("last_dropped")
+
+        report = wait_until(dropped_writes, "the former primary reports what it has dropped", LIMIT_S)
+        check(report["since_ms"] < promoted_ms, f"the reported period begins after the dropped write: {report}")
 
 
 def test_promote_needs_force_if_a_stopped_server_may_have_a_newer_copy():

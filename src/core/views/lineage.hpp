@@ -24,7 +24,7 @@ namespace vswim::core {
 struct Founding {
   ShardId of;                 // in whose place
   std::uint64_t offset = 0;   // what the founder had of that one's replication stream
-  std::int64_t since_ms = 0;  // Unix time: it had no lease from then on; only printed
+  std::int64_t since_ms = 0;  // Its copy may lack the writes after this Unix time. It is only printed.
   bool was_primary = false;
   bool by_user = false;
   DataVersion version{};  // of the founder's data
