@@ -78,14 +78,15 @@ std::vector<const Node*> failed_nodes(const Shard& shard) {
 std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
   const auto* primary = shard.primary();
   const auto* word = shard.word();
+  const auto hears_quorum = [&] {
+    return votes_without(*word, [&](const NodeId& id) { return !cluster.hears(id); }).majority();
+  };
   Finding finding{Level::down, Cause::none, {&shard}, {}, {}};
   if (primary == nullptr || primary->failed()) {
     finding.cause = why_no_primary(shard);
   } else if (word != nullptr && !word->majority) {
     // Who does not lead has no majority as soon as it hears no leader: another one is elected then, by those who answer.
-    const bool voters_left =
-        votes_without(*word, [&](const NodeId& id) { return !cluster.hears(id); }).majority();
-    finding.cause = voters_left && !word->leads ? Cause::failing_over : Cause::no_majority;
+    finding.cause = hears_quorum() && !word->leads ? Cause::failing_over : Cause::no_majority;
   } else if (primary->facts && !primary->facts->serves && primary->facts->refusal != "BUSY") {
     finding.cause = Cause::not_serving;
   } else if (primary->facts && (primary->facts->refuses_writes || !primary->facts->refusal.empty())) {
@@ -98,7 +99,8 @@ std::optional<Finding> why_down(const Cluster& cluster, const Shard& shard) {
   // Its list of voters may be one that the others have replaced since.
   const bool may_fail_over = finding.cause == Cause::failing_over || finding.cause == Cause::no_recent_copy ||
                              finding.cause == Cause::no_failover;
-  if (may_fail_over && word != nullptr && word->stalled && !word->majority)
+  if (may_fail_over && word != nullptr && !word->majority &&
+      (word->stalled || (finding.cause != Cause::failing_over && !hears_quorum())))
     finding.cause = Cause::no_majority;
   finding.nodes = failed_nodes(shard);
   return finding;

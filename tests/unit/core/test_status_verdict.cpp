@@ -100,6 +100,16 @@ TEST_CASE("slots are not given away while a shard without a majority may have th
   CHECK(remedy(cluster, verdict.findings.at(0)).ends_with("-h 10.0.0.1 -p 6379 CLUSTER FAILOVER TAKEOVER"));
 }
 
+TEST_CASE("a forced failover is not advised while most voters are down") {
+  auto cluster = healthy(1);
+  auto& nodes = cluster.shards[0].nodes;
+  nodes[1].is_remote = true;
+  nodes[1].facts->voters = {{nodes[0].id}, {nodes[1].id, VoterRole::learner}};
+  nodes[1].facts->majority = false;
+  fail(cluster, 0, 0);
+  CHECK(judge(cluster).findings.at(0).cause == Cause::no_majority);
+}
+
 TEST_CASE("a replica that is cut off is not told to forget its own primary") {
   auto cluster = healthy();
   for (auto& shard : cluster.shards) {
