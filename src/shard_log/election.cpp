@@ -15,14 +15,11 @@ Duration ShardLog::State::sync_time(Instant now) const {
   return VSWIM_RULE(slow_disk) ? std::min(sync_timer.duration(now), settings.lease_ttl) : Duration{};
 }
 
-// Returns how long the candidate of the promised ballot may take to win. It needs two syncs in sequence, its own and a voter's, and
-// one of them may have to wait for an earlier sync. Other disks may be slower than this one, so the time doubles with every ballot that
-// has failed since the last leader.
+// Returns how long the candidate of the promised ballot may take to win. `usual` is the allowance on fast disks. The candidate needs
+// two syncs in sequence, its own and a voter's, and one of them may have to wait for an earlier sync. Other disks may be slower than this
+// one, so the allowance doubles with every election that fails.
 Duration ShardLog::State::time_to_win(Instant now, Duration usual) const {
-  const auto round = promise.promised().round;
-  const auto led = std::max(log.accepted(), installed_by).round;
-  const auto failed = round > led ? round - led - 1 : 0;
-  return usual * (std::int64_t{1} << std::min(failed, doublings_max)) + sync_time(now) * 3;
+  return usual * (std::int64_t{1} << std::min(promise.failed_ballots(), doublings_max)) + sync_time(now) * 3;
 }
 
 Instant ShardLog::State::stand_at() const {
@@ -58,7 +55,7 @@ void ShardLog::State::stand(Instant now) {
   if (leader_fell())
     return prepare(now, fallen);  // who has not heard of it takes our word, as in a hand-over
   Candidate candidate;
-  candidate.since = pre_vote_at = now;
+  candidate.since = now;
   role = std::move(candidate);
   ask_again(now);
 }

@@ -122,7 +122,7 @@ void ShardLog::State::send_proposals(Instant now, std::size_t first) {
   std::size_t under_way = 0;
   for (std::size_t i = 0; i < pending.size() && under_way < proposals_in_flight_max; ++i) {
     auto& proposal = pending[i];
-    // A committed proposal is sent again if a new leader needs its list of unaffected members to settle it.
+    // A committed proposal is repeated until it is settled, because a new leader lacks its list of unaffected members.
     if (proposal.result && proposal.unaffected.empty()) continue;
     ++under_way;
     if (i < first) {

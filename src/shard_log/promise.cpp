@@ -27,6 +27,7 @@ Instant Promise::silent_until(const Ballot& ballot) const {
 }
 
 void Promise::promise(Instant now, const Ballot& ballot) {
+  if (ballot > promised_) ++ballots_without_leader_;
   promised_ = std::max(promised_, ballot);
   promised_at_ = now;
 }
@@ -48,9 +49,13 @@ void Promise::support(Instant now, const Ballot& ballot, Duration ttl) {
   const auto until = now + ttl.scaled_ppm(drift(drift_ppm_));
   support_until_ = supported_ == ballot ? std::max(support_until_, until) : until;
   supported_ = ballot;
+  ballots_without_leader_ = 0;
 }
 
-void Promise::lead_until(Instant until) { lead_until_ = std::max(lead_until_, until); }
+void Promise::lead_until(Instant until) {
+  lead_until_ = std::max(lead_until_, until);
+  ballots_without_leader_ = 0;
+}
 
 Instant Promise::owed_until(const Ballot& ballot) const {
   if (!VSWIM_RULE(l1)) return Instant::long_ago();

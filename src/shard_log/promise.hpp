@@ -24,6 +24,10 @@ class Promise {
   bool silent(Instant now, const Ballot& ballot) const { return now < silent_until(ballot); }
 
   void promise(Instant now, const Ballot& ballot);
+  // Returns how many ballots this voter has promised since it last had a leader, not counting the current one.
+  std::uint64_t failed_ballots() const {
+    return ballots_without_leader_ > 0 ? ballots_without_leader_ - 1 : 0;
+  }
   bool raise_ttl(Duration ttl);  // true: it is larger than ever and must be durable before the answer
   void mark(PersistSequence sequence) { marks_.push_back({sequence, promised_}); }
   void on_persisted(PersistSequence upto);
@@ -65,6 +69,7 @@ class Promise {
   std::deque<Mark> marks_;
   Duration ttl_max_;
   Instant promised_at_ = Instant::long_ago();
+  std::uint64_t ballots_without_leader_ = 0;
   Instant silent_until_ = Instant::long_ago();
   Ballot resumed_;  // what was promised at the start
   Ballot supported_;

@@ -120,8 +120,8 @@ struct ShardLog::State {
 
   // These adapt elections to slow disks.
   SyncTimer sync_timer;
-  Instant pre_vote_at = Instant::long_ago();  // the latest one since a ballot was last released
-  std::uint32_t failed_transfers = 0;
+  Ballot latest_transfer;              // the released ballot that a successor has last named
+  std::uint32_t failed_transfers = 0;  // in a row
 
   // leases shorter than T
   Punctuality punctuality;
@@ -323,7 +323,7 @@ struct ShardLog::State {
   bool may_release_ballot(Instant now) const;
   void give_way(Instant now);
   Duration head_start(Instant now) const;
-  void adapt_head_start(Instant now);
+  void adapt_head_start(const Ballot& released);
   void repeat_release(Instant now, const NodeId& to);
   void give_up_ballot(Instant now, const std::optional<NodeId>& to);
 

@@ -18,12 +18,14 @@ class SyncTimer {
   void on_persisted(Instant now, PersistSequence upto) {
     if (!measured_ || upto < measured_->sequence) return;
     latest_ = now - measured_->at;
+    synced_at_ = now;
     measured_.reset();
   }
 
-  // Returns the duration of the latest sync, or of the one in progress if that has already taken longer.
+  // Returns the duration of the latest sync within a minute, or of the one in progress if that has already taken longer.
   Duration duration(Instant now) const {
-    return measured_ ? std::max(latest_, now - measured_->at) : latest_;
+    const Duration recent = now < synced_at_ + seconds(60) ? latest_ : Duration{};
+    return measured_ ? std::max(recent, now - measured_->at) : recent;
   }
 
  private:
@@ -33,6 +35,7 @@ class SyncTimer {
   };
   std::optional<Write> measured_;
   Duration latest_;
+  Instant synced_at_ = Instant::long_ago();
 };
 
 }  // namespace vswim::shard_log

@@ -90,17 +90,16 @@ Duration ShardLog::State::head_start(Instant now) const {
          (is_far ? fraction(4) : Duration{});
 }
 
-// A transfer needs no pre-vote. If there has just been one, the last successor may have lost the race because its disk is slower than
-// the others. It would lose every time, unless its head start grows.
-void ShardLog::State::adapt_head_start(Instant now) {
+// A successor is late if this voter has already promised a newer ballot than the released one. If its disk is slower than the others,
+// it would be late every time, so its head start has to grow.
+void ShardLog::State::adapt_head_start(const Ballot& released) {
   constexpr std::uint32_t most_doublings = 4;
-  const bool has_failed = now < std::exchange(pre_vote_at, Instant::long_ago()) + settings.lease_ttl * 10;
-  failed_transfers =
-      has_failed && VSWIM_RULE(slow_successor) ? std::min(failed_transfers + 1, most_doublings) : 0;
+  if (released <= latest_transfer || !VSWIM_RULE(slow_successor)) return;
+  latest_transfer = released;
+  failed_transfers = promise.promised() > released ? std::min(failed_transfers + 1, most_doublings) : 0;
 }
 
 void ShardLog::State::give_up_ballot(Instant now, const std::optional<NodeId>& to) {
-  adapt_head_start(now);
   note_lead(now);
   const auto ballot = leading()->ballot;
   last_release = {{configuration.epoch, ballot}, to, now + settings.lease_ttl};

@@ -137,7 +137,6 @@ void ShardLog::State::on(Instant now, const NodeId& from, const PreVote& message
   if (ended || message.epoch < configuration.epoch) return answer_moved(from);
   if (message.epoch == configuration.epoch && (!may_lead(from) || !is_voter())) return;
   note_lead(now);
-  pre_vote_at = now;
   if (message.ballot <= promise.promised()) {  // it has to know whom to outrank, or it asks for ever
     return out.send(from, Refused{configuration.epoch, message.ballot, seat.uuid, promise.promised(),
                                   promise.wait(now, message.ballot)});
@@ -172,6 +171,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Prepare& message
   Refused refusal{configuration.epoch, message.ballot, seat.uuid, promise.promised(), {}};
   if (message.epoch > configuration.epoch) return out.send(from, refusal);  // the candidate will install us
   if (!may_lead(from) || !is_voter()) return;
+  adapt_head_start(message.released);
   if (message.released.round != 0 && message.released == promise.promised()) {
     promise.release(message.released);
     heard_at = Instant::long_ago();
@@ -193,7 +193,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const ReleaseBallot& m
   if (from != message.ballot.node || message.epoch != configuration.epoch || ended) return;
   promise.release(message.ballot);
   if (leader_ballot == message.ballot) {
-    if (std::exchange(heard_at, Instant::long_ago()) != Instant::long_ago()) adapt_head_start(now);
+    heard_at = Instant::long_ago();
     not_before = std::max(not_before, now + head_start(now));
   }
 }

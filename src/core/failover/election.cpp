@@ -167,12 +167,12 @@ void Election::step() {
   const auto is_awaited = [&](const NodeId& peer) {
     if (peer == local_.self() || peer == s_.deposed || uses_.offsets.answer(peer, since) != nullptr)
       return false;
-    const bool is_far = is_too_far_to_take_over(local_, peer);
-    if (is_far && !uses_.eligibility.may_be_outdated()) return false;
+    const bool may_have_more = local_.is_remote(peer) && uses_.eligibility.may_be_outdated();
+    if (!may_have_more && is_too_far_to_take_over(local_, peer)) return false;
     const Duration round_trip =
         regions_differ(settings_.region, local_.region_of(peer)) ? settings_.lease_ttl / 4 : Duration{};
     return (view_.is_alive(peer) && !clock_.due(exchanging->deadline + round_trip)) ||
-           (is_far && !clock_.due(remote_deadline));
+           (may_have_more && !clock_.due(remote_deadline));
   };
   if (std::ranges::none_of(local_.shard_members(), is_awaited)) return decide(since);
   uses_.offsets.request(since);

@@ -29,8 +29,7 @@ void Responder::on_message(const NodeId& from, const OffsetQuestion& request) {
   if (local_.is_replica_role() && accepts_versions(local_, from))
     version = is_rival ? eligibility_.version() : copy_.version();
   // A newer remote copy stops the election, which pings alone must not do.
-  if (is_rival && version.known() && is_too_far_to_take_over(local_, local_.self()))
-    version = copy_.version_at_last_write();
+  if (is_rival && version.known() && local_.is_remote(local_.self())) version = copy_.version_at_last_write();
   const bool may_stand =
       !local_.is_stopping() && (is_rival ? eligibility_.has_copy_soon() : eligibility_.has_copy());
   out_.send(from, OffsetAnswer{request.shard, std::max(offset, confirmer_.produced()), may_stand,

@@ -14,8 +14,8 @@ bool has_remote_voter(const LocalNode& local) {
 
 }  // namespace
 
-// The home moves last in a switchover, unless it has moved with the in-sync list. If the link or the new primary fails before
-// that, the former home takes over again.
+// The home moves last in a switchover, unless it has moved with the in-sync list. If the link fails before that, the former home
+// takes over again.
 void HomeRecord::step() {
   const auto& region = settings_.region;
   if (!local_.primary_here || log_.home() == region || !log_.slots().owns_any()) return;

@@ -6,8 +6,8 @@ namespace vswim::core {
 
 namespace {
 
-// A failover does not wait for replicas in other regions, which neither serve as the primary nor take over by themselves. An entry
-// about slots does, because their bounded reads depend on it. The entry fails if another primary has been named since.
+// A failover does not wait for replicas in other regions, because it takes no right from them. An entry about slots does wait,
+// because their bounded reads depend on it.
 std::vector<NodeId> unaffected_by(const LocalNode& local, const contract::Batch& batch) {
   const auto is_about_failover = [](const contract::Write& write) {
     return write.key == primaryship_key || write.key == in_sync_key || write.key == served_key ||
