@@ -94,7 +94,7 @@ void LeaseTable::suspect(const NodeId& node, Instant until) {
 Revision LeaseTable::settled(Instant now, Revision committed, std::span<const NodeId> ignored) const {
   if (!VSWIM_RULE(l4)) return committed;
   for (const auto& [node, holder] : holders_) {
-    // A holder of rank 0 has become the primary since the list was made.
+    // The primary, which has rank 0, is never ignored. It may have been named after the list was made.
     if (holder.until > now && (holder.rank == 0 || std::ranges::count(ignored, node) == 0))
       committed = std::min(committed, holder.surely_shown());
   }
