@@ -5,10 +5,12 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <vector>
 
 #include "shard_log/lease.hpp"
 #include "shard_log/messages.hpp"
+#include "shard_log/register_state.hpp"
 
 namespace vswim::shard_log {
 
