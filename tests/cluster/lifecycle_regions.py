@@ -155,6 +155,8 @@ class RegionActions:
             staying = len(set(self.servers_in(region_of(server))) - {*draining, *self.arbiters})
             if self.is_remote(server):
                 return staying == 0 or staying >= (self.present_shards() if self.deployment.shards else 1)
+            if not self.deployment.shards and staying <= self.deployment.replicas:
+                return False  # A set keeps a primary and swim.replicas replicas at home.
             return staying >= self.shards_to_keep() * (2 if self.deployment.confirmed == "yes" else 1)
 
         return [server for server in draining if not region_of(server) or has_relief(server)]

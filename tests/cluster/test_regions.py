@@ -598,6 +598,15 @@ def test_draining_keeps_the_last_copy_of_a_region_while_its_replacement_is_down(
         equal(replacement.call("GET", "key"), "value", "the key")
 
 
+def test_the_status_says_why_a_server_in_the_home_of_a_set_does_not_drain():
+    with TwoRegions(2, 1).form_set() as data_set:
+        data_set.wait_homes(data_set.east)
+        primary = data_set.east.primary()
+        primary.call("CONFIG", "SET", "swim.drain", "yes")
+        reason = "does not finish draining until the data set has 2 other copies in its home region east"
+        wait_until(lambda: reason in ask_patiently(primary, "SWIM.STATUS", "JSON"), "the status gives the reason", LIMIT_S)
+
+
 def test_a_free_server_replaces_the_replica_at_home_although_a_remote_one_counts():
     with TwoRegions(3, 1) as cluster:
         (primary, drained, free), (remote,) = cluster.east, cluster.west

@@ -60,6 +60,7 @@ struct Cluster {
   bool learning = false;       // servers have just met: who has which slots is still on its way
   bool is_forgotten = false;   // The cluster has forgotten the server that was asked.
   std::size_t forms_with = 0;  // servers that have to meet before a cluster forms itself; 0: it does not
+  std::int64_t replicas = 1;   // swim.replicas
   DataPolicy policy = cluster_policy;
   std::string set_waits;  // what a set waits for before it forms
   // Another cluster has the slots until a takeover (swim.follow).

@@ -353,6 +353,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   cluster.asked = asked;
   cluster.is_forgotten = c.changes.forgotten.is_barred();
   cluster.policy = c.local.table.policy;
+  cluster.replicas = c.local.settings.replicas;
   const bool has_slots = c.local.cluster_has_slots();
   if (!has_slots) cluster.set_waits = c.policy.formation_obstacle();
   if (const auto standby = c.cutover.assessor.standby()) {

@@ -155,7 +155,8 @@ void warn_of_stuck_former_primary(const Cluster& cluster, const Shard& shard,
 
 void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<std::string>& warnings) {
   const auto stays_at_home = [](const Node& node) { return !node.is_remote && !node.draining; };
-  if (is_serving(shard) && std::ranges::none_of(shard.nodes, stays_at_home) &&
+  const auto staying = std::ranges::count_if(shard.nodes, stays_at_home);
+  if (is_serving(shard) && staying == 0 &&
       std::ranges::any_of(shard.nodes, [](const Node& node) { return !node.draining; }))
     warnings.push_back("draining does not move the home of " + shard_name(cluster, shard) +
                        "; add servers in " + shard.home +
@@ -173,6 +174,11 @@ void warn_of_draining(const Cluster& cluster, const Shard& shard, std::vector<st
       warnings.push_back(copy.address + " does not finish draining until " + shard_name(cluster, shard) +
                          " has another copy in region " + copy.region +
                          ", or all servers of that region are draining");
+    if (copy.draining && !copy.is_remote && cluster.policy.has_one_shard && staying > 0 &&
+        staying <= cluster.replicas)
+      warnings.push_back(copy.address + " does not finish draining until " + shard_name(cluster, shard) +
+                         " has " + std::to_string(cluster.replicas + 1) +
+                         " other copies in its home region " + shard.home);
   }
 }
 
