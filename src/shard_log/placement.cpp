@@ -14,14 +14,18 @@ bool ShardLog::State::is_too_far_to_vote(const NodeId& node) const {
   return voter == nullptr || !counts(*voter) || is_primary();
 }
 
+bool ShardLog::State::is_remote_data_voter(const Voter& voter) const {
+  return voter.role == Role::data && remote.contains(voter.node);
+}
+
 // A switchover gives the new primary a vote, makes it the leader, and then moves the other votes. After each of these changes, a
 // remote voter needs several round trips to renew its lease, which could run out if there were no renewal in between.
 bool ShardLog::State::remote_voter_awaits_lease(Instant now) const {
   const auto& office = *leading();
   const auto awaits_lease = [&](const Voter& voter) {
     const auto* lease = office.table.find(voter.node);
-    return voter.role == Role::data && remote.contains(voter.node) && lease != nullptr &&
-           lease->until > now && lease->granted_at < office.since;
+    return is_remote_data_voter(voter) && lease != nullptr && lease->until > now &&
+           lease->granted_at < office.since;
   };
   return std::ranges::any_of(configuration.voters, awaits_lease) &&
          VSWIM_RULE(region_renewal_between_changes);

@@ -98,8 +98,8 @@ struct Leader {
   std::map<std::tuple<NodeId, StartNonce, ProposalSequence>, std::vector<NodeId>> unaffected;
 };
 
-struct
-    ReleasedBallot {  // A former leader keeps this for a while, because its messages about the release may be lost.
+// A former leader keeps this for a while, because its messages about the release may be lost.
+struct ReleasedBallot {
   ReleaseBallot message;
   std::optional<NodeId> successor;
   Instant repeat_until;

@@ -390,6 +390,7 @@ struct ShardLog::State {
   void close_shard(Instant now);
 
   // ---- placement.cpp
+  bool is_remote_data_voter(const Voter& voter) const;
   bool remote_voter_awaits_lease(Instant now) const;
   bool is_too_far_to_vote(const NodeId& node) const;
   bool is_to_leave(const NodeId& node) const;

@@ -82,9 +82,7 @@ void ShardLog::State::give_way(Instant now) {
 // After a ballot has been released, the voters wait this long for a chosen successor to sync its ballot and run for leader. If the
 // successor may be in another region, they allow T/4 more for a round trip.
 Duration ShardLog::State::head_start(Instant now) const {
-  const auto is_remote = [&](const Voter& voter) {
-    return voter.role == Role::data && remote.contains(voter.node);
-  };
+  const auto is_remote = [&](const Voter& voter) { return is_remote_data_voter(voter); };
   const bool is_far = std::ranges::any_of(configuration.voters, is_remote) && VSWIM_RULE(region_head_start);
   return interval() * (std::int64_t{1} << failed_transfers) + sync_time(now) * 2 +
          (is_far ? fraction(4) : Duration{});

@@ -2,6 +2,7 @@
 """What docs/regions.md promises, in two regions that are 80 ms apart. bench/regions.py measures the times."""
 import contextlib
 import os
+import re
 import subprocess
 import time
 
@@ -447,6 +448,62 @@ def test_a_home_that_restarts_with_older_data_waits(is_frozen):
         check(is_frozen or failover["outage_ms"] >= waited_ms, f"the shard was down for {waited_ms} ms, not as in {failover}")
         move(east[0], "SWITCHOVER")
         equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "new", "the value")
+
+
+def restart_home_behind_a_cut_link(cluster, files):
+    """Only the remote replica has the value "new". Returns once a server at home says that it waits for that replica."""
+    east = cluster.east
+    cluster.wait_homes(east)
+    wait_until(lambda: east.primary().call("SET", "key", "old"), "a write")
+    cluster.wait_replicated()
+    cluster.save()
+    primary = east.primary()
+    primary.call("SET", "key", "new")
+    cluster.wait_replicated()
+    cluster.cut()
+    cluster.kill(east)
+    for server in east:
+        if files == "none" or (files == "replica" and server is primary):
+            (server.folder / "dump.rdb").unlink()
+    east.start()
+    wait_until(lambda: any("waits for remote replicas" in server.log() for server in east), "the timeout has passed", LIMIT_S)
+    wait_for_status(east[0], "its copy in region west cannot be reached and may be newer", "CLUSTER FAILOVER FORCE")
+    for server in east:
+        check_error(server.ask("SET", "key", "other"), ("CLUSTERDOWN", "MOVED", "MASTERDOWN", "READONLY"), f"a write at {server}")
+
+
+@pytest.mark.parametrize("files", ["none", "replica", "all"])
+def test_a_home_that_restarts_with_snapshots_waits_for_the_link(files):
+    with TwoRegions(3, 1).assemble() as cluster:
+        restart_home_behind_a_cut_link(cluster, files)
+        (remote,) = cluster.west
+        cluster.restore()
+        wait_for_status(cluster.east[0], "its newest available copy is in region west")
+        remote.call("CLUSTER", "FAILOVER", "FORCE")
+        equal(wait_until(lambda: remote.call("GET", "key"), "west serves", LIMIT_S), "new", "the value")
+
+
+@pytest.mark.parametrize("files", ["none", "replica", "all"])
+def test_the_advised_command_ends_the_wait_for_the_link(files):
+    with TwoRegions(3, 1).assemble() as cluster:
+        restart_home_behind_a_cut_link(cluster, files)
+        port = re.search(r"(\d+) CLUSTER FAILOVER FORCE", str(ask_patiently(cluster.east[0], "SWIM.STATUS")))[1]
+        (chosen,) = (server for server in cluster.east if server.port == int(port))
+        chosen.call("CLUSTER", "FAILOVER", "FORCE")
+        wait_until(lambda: chosen.call("SET", "other", "value"), "east serves", LIMIT_S)
+        equal(chosen.call("GET", "key"), None if files == "none" else "old", "the value")
+
+
+def test_a_home_with_append_only_files_resumes_without_the_link():
+    with TwoRegions(3, 1, {"appendonly": "yes"}).assemble() as cluster:
+        east = cluster.east
+        cluster.wait_homes(east)
+        wait_until(lambda: east.primary().call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        cluster.cut()
+        cluster.kill(east)
+        east.start()
+        equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves", LIMIT_S), "value", "the key")
 
 
 def test_an_idle_home_resumes_although_the_remote_replica_has_received_pings():

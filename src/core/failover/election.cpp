@@ -1,6 +1,7 @@
 #include "core/failover/election.hpp"
 
 #include "base/assert.hpp"
+#include "core/failover/remote_copies.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
@@ -164,9 +165,11 @@ void Election::step() {
   // Remote replicas may seem to have failed because this one was cut off, or because they are frozen for a moment.
   const Instant remote_deadline =
       std::max(since + settings_.lease_ttl * 2, s_.deposed_at + silence_timeout(local_, false));
+  const auto is_silent = [&](const NodeId& peer) {
+    return peer != local_.self() && peer != s_.deposed && uses_.offsets.answer(peer, since) == nullptr;
+  };
   const auto is_awaited = [&](const NodeId& peer) {
-    if (peer == local_.self() || peer == s_.deposed || uses_.offsets.answer(peer, since) != nullptr)
-      return false;
+    if (!is_silent(peer)) return false;
     const bool may_have_more = local_.is_remote(peer) && uses_.eligibility.may_be_outdated();
     if (!may_have_more && is_too_far_to_take_over(local_, peer)) return false;
     const Duration round_trip =
@@ -174,7 +177,11 @@ void Election::step() {
     return (view_.is_alive(peer) && !clock_.due(exchanging->deadline + round_trip)) ||
            (may_have_more && !clock_.due(remote_deadline));
   };
-  if (std::ranges::none_of(local_.shard_members(), is_awaited)) return decide(since);
+  if (std::ranges::none_of(local_.shard_members(), is_awaited)) {
+    const auto remote = awaited_remote_copies(local_, is_silent);
+    if (remote.empty()) return decide(since);
+    exchanging->waiting_note(out_, NoteLevel::warning, "failover: " + remote_wait_warning(local_, remote));
+  }
   uses_.offsets.request(since);
 }
 

@@ -33,6 +33,7 @@ class Election : Component {
   struct Idle {};
   struct Exchanging {
     Instant since, deadline;
+    NoteOnce waiting_note{};
   };
   struct Waiting {  // for a better replica to stand, or before another attempt
     Instant until;

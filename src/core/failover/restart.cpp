@@ -1,6 +1,7 @@
 #include "core/failover/restart.hpp"
 
 #include "base/joined.hpp"
+#include "core/failover/remote_copies.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
@@ -93,6 +94,11 @@ std::set<NodeId> Restart::holders() const {
   return has_everything(local_) ? std::set<NodeId>{} : confirmed_.holders();
 }
 
+std::vector<NodeId> Restart::silent_remote_copies() const {
+  if (has_everything(local_)) return {};
+  return awaited_remote_copies(local_, [&](const NodeId& node) { return !s_.responses.contains(node); });
+}
+
 // A primary with nothing to serve also waits for replicas that seem dead, because they may have what it has lost.
 std::vector<NodeId> Restart::whom_to_ask() const {
   const auto peers = has_lost_all(local_) ? local_.shard_members() : local_.reachable_peers();
@@ -115,9 +121,7 @@ std::vector<NodeId> Restart::whom_to_ask() const {
     const bool counts = s_.responses.contains(node)
                             ? VSWIM_RULE(region_restart_waits)
                             : !has_everything(local_) && VSWIM_RULE(region_restart_patience);
-    // The saved gossip may be too old to name the region of a member.
-    const bool may_be_remote = !settings_.region.empty() && local_.region_of(node) != settings_.region;
-    if (may_be_remote && counts) nodes.insert(node);
+    if (may_be_in_another_region(local_, node) && counts) nodes.insert(node);
   }
   nodes.erase(local_.self());
   return {nodes.begin(), nodes.end()};
@@ -137,6 +141,7 @@ RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& pe
                    static_cast<std::size_t>(std::ranges::count_if(peers, is_silent)),
                    now_ >= asking.since + silence_timeout(local_, awaits_live_peer),
                    VSWIM_RULE(in_sync_restart) && std::ranges::any_of(keepers, is_silent)};
+  view.keeper_silent |= !silent_remote_copies().empty();
   for (const auto& peer : peers) {
     if (is_silent(peer)) continue;
     view.answers.push_back(s_.responses.at(peer));
@@ -246,13 +251,16 @@ void Restart::step_asking(Asking& asking) {
                     "FAILOVER FORCE at that replica keeps its data, and at this server discards it"
                   : "restart: this node came back empty and the replica that has the data may not take over "
                     "automatically, so the shard stays down; fail over to that replica manually");
-  if (verdict != RestartVerdict::wait || !view.keeper_silent || !view.patience_over) return;
-  const auto silent =
-      joined(awaited_holders(), ", ", [&](const NodeId& node) { return local_.name_of(node); });
-  asking.waiting_note(out_, NoteLevel::warning,
-                      "restart: waiting for " + silent +
-                          ", which may have writes that were confirmed to clients and that this node lacks. "
-                          "To serve without them, run CLUSTER FAILOVER FORCE on this node");
+  if (verdict == RestartVerdict::wait && view.keeper_silent && view.patience_over)
+    asking.waiting_note(out_, NoteLevel::warning, "restart: " + wait_warning());
+}
+
+std::string Restart::wait_warning() const {
+  if (const auto remote = silent_remote_copies(); !remote.empty()) return remote_wait_warning(local_, remote);
+  return "waiting for " +
+         joined(awaited_holders(), ", ", [&](const NodeId& node) { return local_.name_of(node); }) +
+         ", which may have writes that were confirmed to clients and that this node lacks. "
+         "To serve without them, run CLUSTER FAILOVER FORCE on this node";
 }
 
 bool Restart::resume_by_force() {

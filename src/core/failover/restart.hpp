@@ -49,6 +49,8 @@ class Restart : Component {
   std::vector<NodeId> whom_to_ask() const;
   RestartView view_of(const Asking& asking, const std::vector<NodeId>& peers) const;
   std::set<NodeId> holders() const;
+  std::vector<NodeId> silent_remote_copies() const;
+  std::string wait_warning() const;
   bool is_known_empty(const NodeId& peer) const;
   bool renew(bool is_empty);
   void resume(Asking& asking, const char* reason);

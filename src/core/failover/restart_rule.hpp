@@ -34,7 +34,7 @@ struct RestartView {
   std::vector<RestartAnswer> answers;
   std::size_t unanswered = 0;    // reachable replicas that said nothing yet
   bool patience_over = false;    // silent ones count as unreachable from now on
-  bool keeper_silent = false;    // of those that have writes that were confirmed, however long it takes
+  bool keeper_silent = false;    // A server that is awaited without a timeout has not responded.
   bool remote_has_more = false;  // A replica in another region has keys, and may be newer.
 };
 // Primary: may it resume?

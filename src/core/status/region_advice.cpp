@@ -94,7 +94,7 @@ std::optional<Advice> advice_on_missing_copy(const Cluster& cluster, const Shard
                                      at(contact(cluster), "CLUSTER FORGET " + lost.id.hex()))};
 }
 
-// A home that has learned of a newer copy keeps waiting when the link fails.
+// A home waits for a silent remote replica if it has restarted with a snapshot, or has already learned of a newer copy.
 std::optional<Advice> advice_on_silent_copy(const Cluster& cluster, const Shard& shard) {
   const auto silent =
       std::ranges::find_if(shard.nodes, [](const Node& node) { return node.is_remote && !node.facts; });
@@ -121,7 +121,7 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
   const Node* restarted =
       shard.has_primary && shard.primary()->facts && !shard.primary()->is_remote ? shard.primary() : nullptr;
   if (restarted != nullptr ? has_as_much(*restarted) : std::ranges::any_of(shard.nodes, has_as_much))
-    return std::nullopt;
+    return advice_on_silent_copy(cluster, shard);
   return Advice{shard_name(cluster, shard) + " is down: its newest available copy is in region " +
                     copy->region + ", and a failover never leaves the home region " + shard.home +
                     " by itself",

@@ -117,14 +117,17 @@ void RegionsRun::switch_over(NodeIndex primary) {
   if (lease_lapses() != lapses) violate("I37", "a server has lost its lease during a switchover");
 }
 
-// Most disks stay slow. The failover may interrupt the service several times, but the interruptions must come to an end.
+// Most disks stay slow, or only that of the new primary. The failover may interrupt the service several times, but the interruptions must come to an end.
 void RegionsRun::fail_over_on_slow_disks(NodeIndex primary) {
   const ShardId shard = cluster_.shard_of(primary);
   const Duration latency = milliseconds(150) + up_to(milliseconds(350));
+  const NodeIndex successor = any_of(members(shard, rng_.below(2)));
+  const bool are_most_slow = rng_.below(2) == 0;
   for (NodeIndex node = 0; node < cluster_.size(); ++node) {
-    if (rng_.below(4) != 0) cluster_.node(node).disk().set_pace({latency, latency});
+    if (are_most_slow ? rng_.below(8) != 0 : node == successor)
+      cluster_.node(node).disk().set_pace({latency, latency});
   }
-  cluster_.call(any_of(members(shard, rng_.below(2))), {"FAILOVER"});
+  cluster_.call(successor, {"FAILOVER"});
   cluster_.run_for(seconds(40));
   if (cluster_.wait_until([&] { return !cluster_.primary_of(shard); }, seconds(10)))
     violate("liveness", "a shard with slow disks does not recover from a planned failover");
@@ -229,20 +232,28 @@ void RegionsRun::slow_down_home(NodeIndex primary) {
   if (settle("a slow home")) ledger_.expect_writes(began_, replicated, "a slow home");
 }
 
-// The servers of a shard's home come back with older files. With slow links, its remote replicas are frozen meanwhile.
+// The servers of a shard's home come back with older files. With slow links, its remote replicas are frozen or cut off
+// meanwhile, and some servers may come back without any data.
 void RegionsRun::restart_home(NodeIndex primary) {
   const ShardId shard = cluster_.shard_of(primary);
   const auto home = members(shard, region_of(primary));
   const WorldTime crashed = cluster_.now();
   for (const auto node : home) cluster_.crash(node);
   cluster_.run_for(milliseconds(100) + up_to(seconds(2)));
-  if (has_slow_links()) {
+  const bool is_cut_off = has_slow_links() && rng_.below(2) == 0;
+  if (is_cut_off) {
+    cluster_.split(sides_[0], sides_[1]);
+  } else if (has_slow_links()) {
     const Duration frozen = up_to(seconds(4));
     for (const auto node : members(shard, 1 - region_of(primary))) cluster_.stop(node, frozen);
   }
-  StartOptions older;
-  older.exact_data = false;
-  for (const auto node : home) cluster_.restart(node, older);
+  for (const auto node : home)
+    cluster_.restart(node,
+                     {.with_data = !is_cut_off || rng_.below(2) == 0, .exact_data = false, .loading = {}});
+  if (is_cut_off) {
+    cluster_.run_for(up_to(seconds(40)));
+    cluster_.heal();
+  }
   recover_home(shard, region_of(primary));
   if (settle("a restart of the home")) ledger_.expect_writes(began_, crashed, "a restart of the home");
 }

@@ -32,7 +32,7 @@ ClusterSettings RegionsRun::draw_world() {
   world.seed = rng_.next();
   world.clock_error_ppm = settings_.clock_error_ppm;
   world.advises_witnesses = true;
-  world.tolerated_losses = 2;
+  world.tolerated_losses = has_three_voters() ? 1 : 2;
   world.confirms = world.needs_replica = rng_.below(2) == 0;
   world.shares_configuration = is_chaotic();
   world.serve_without_majority = !is_chaotic() && settings_.seed % 5 == 2;

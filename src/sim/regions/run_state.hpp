@@ -33,6 +33,7 @@ class RegionsRun {
   bool loses_both_regions() const { return settings_.seed % 16 == 7; }
   bool has_damaged_regions() const { return settings_.seed % 16 == 9; }
   bool has_slow_links() const { return settings_.seed % 16 == 10; }
+  bool has_three_voters() const { return settings_.seed % 32 == 26; }
   bool has_untimely_moves() const { return settings_.seed % 32 == 17; }
   bool has_outdated_copies() const { return settings_.seed % 32 == 18; }
   bool has_third_region() const { return settings_.seed % 16 == 15; }
