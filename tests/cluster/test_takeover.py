@@ -179,6 +179,22 @@ def test_who_was_cut_off_tells_what_it_dropped():
         wait_until(lambda: str(witness.ask("GET", "key")).endswith(address(replica)), "clients are led to the winner")
 
 
+@pytest.mark.module_only("a setting of the module")
+def test_a_replica_drops_nothing_when_its_own_primary_continues_without_a_quorum():
+    data = DataSet(2, 3, config={**CONFIG, SETTING: "yes"}).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    wait_until(lambda: primary.fields("INFO", "swim")["swim_log_voters"] == "5", "all servers vote", 60)
+    for arbiter in data.arbiters:
+        arbiter.kill()
+    wait_until(lambda: "creates a new shard" in primary.log(), "the primary continues alone", 60)
+    replica.stop()
+    wait_until(lambda: primary.ask("SET", "key", "x" * 1000) == "OK", "the primary accepts writes", 60, every_s=0.02)
+    replica.cont()
+    wait_until(lambda: "this node is a member of shard" in replica.log().partition("following it")[2], "the replica follows", 60)
+    data.wait_replicated()
+    check("gave way" not in replica.log(), "the replica reports no dropped writes")
+
+
 def lose_with_data(server, keeps_state_file=False):
     server.lose()
     for path in server.folder.glob("appendonlydir" if keeps_state_file else "*"):

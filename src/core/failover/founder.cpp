@@ -159,6 +159,9 @@ void Founder::name_first_primary() {
 // Describes what this node has beyond the point at which the two shards parted. The server's own offset starts again when it loads
 // an append-only file, so versions count where there are any.
 std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) const {
+  // If this node's own primary has created the winner, the writes since then have come from the winner.
+  if (local_.is_replica_role() && engine_.link_up && view_.primary_of(winner) == log_.primaryship()->node)
+    return std::nullopt;
   const auto* parting = local_.lineage.parting(local_.shard(), winner);
   if (parting == nullptr || copy_.has_same_writes(parting->version)) return std::nullopt;
   const DataVersion own = local_.shard() == parting->of ? copy_.version() : DataVersion{};
