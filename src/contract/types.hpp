@@ -18,6 +18,9 @@
 
 namespace vswim::contract {
 
+// The timeouts of Core and of a provider allow for this round trip between two regions.
+inline Duration max_region_round_trip(Duration lease_ttl) { return lease_ttl / 4; }
+
 // Opaque to Core: it copies, compares and prints revisions, it never makes one. Ordered within one register
 // of a gossip namespace, and over the whole of one shard log (where `writer` is nil).
 struct Revision {

@@ -80,12 +80,12 @@ void ShardLog::State::give_way(Instant now) {
 }
 
 // After a ballot has been released, the voters wait this long for a chosen successor to sync its ballot and run for leader. If the
-// successor may be in another region, they allow T/4 more for a round trip.
+// successor may be in another region, they also allow for a round trip.
 Duration ShardLog::State::head_start(Instant now) const {
   const auto is_remote = [&](const Voter& voter) { return is_remote_data_voter(voter); };
   const bool is_far = std::ranges::any_of(configuration.voters, is_remote) && VSWIM_RULE(region_head_start);
   return interval() * (std::int64_t{1} << failed_transfers) + sync_time(now) * 2 +
-         (is_far ? fraction(4) : Duration{});
+         (is_far ? contract::max_region_round_trip(settings.lease_ttl) : Duration{});
 }
 
 // A successor is late if this voter has already promised a newer ballot than the released one. If its disk is slower than the others,

@@ -219,6 +219,15 @@ void Cluster::split(const std::vector<NodeIndex>& one, const std::vector<NodeInd
 }
 void Cluster::heal() { network_->mend_all(); }
 
+void Cluster::set_latency_between_regions(Duration one_way) {
+  for (NodeIndex sender = 0; sender < size(); ++sender) {
+    for (NodeIndex receiver = 0; receiver < size(); ++receiver) {
+      if (node(sender).config().region != node(receiver).config().region)
+        network_->set_distance(sender, receiver, one_way);
+    }
+  }
+}
+
 void Cluster::garbage(NodeIndex to, std::size_t datagrams) {
   for (std::size_t i = 0; i < datagrams; ++i) {
     Parcel parcel{to, bus_address(60'000), nodes_[to]->config().bus, false, {}};

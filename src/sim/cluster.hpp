@@ -75,6 +75,7 @@ class Cluster {
   // Nodes on the two sides do not reach each other; inside a side everything stays as it is.
   void split(const std::vector<NodeIndex>& one, const std::vector<NodeIndex>& other);
   void heal();
+  void set_latency_between_regions(Duration one_way);
   void garbage(NodeIndex to, std::size_t datagrams);
   Network& network() { return *network_; }
   // The servers of another cluster, which the nodes that are added later follow.

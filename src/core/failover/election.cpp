@@ -172,8 +172,9 @@ void Election::step() {
     if (!is_silent(peer)) return false;
     const bool may_have_more = local_.is_remote(peer) && uses_.eligibility.may_be_outdated();
     if (!may_have_more && is_too_far_to_take_over(local_, peer)) return false;
-    const Duration round_trip =
-        regions_differ(settings_.region, local_.region_of(peer)) ? settings_.lease_ttl / 4 : Duration{};
+    const Duration round_trip = regions_differ(settings_.region, local_.region_of(peer))
+                                    ? contract::max_region_round_trip(settings_.lease_ttl)
+                                    : Duration{};
     return (view_.is_alive(peer) && !clock_.due(exchanging->deadline + round_trip)) ||
            (may_have_more && !clock_.due(remote_deadline));
   };

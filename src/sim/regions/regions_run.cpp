@@ -52,10 +52,8 @@ void RegionsRun::assign_regions(Duration max_age) {
     config.replica_max_age = max_age;
     cluster_.node(node).reconfigure();
     cluster_.node(node).report_replicas();
-    for (NodeIndex other = 0; other < cluster_.size(); ++other) {
-      if (region_of(other) != region_of(node)) cluster_.network().set_distance(node, other, milliseconds(40));
-    }
   }
+  cluster_.set_latency_between_regions(milliseconds(40));
 }
 
 void RegionsRun::run_general_faults() {

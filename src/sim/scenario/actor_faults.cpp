@@ -229,12 +229,7 @@ void Actor::set_region(const Words& words) {
 
 void Actor::set_latency(const Words& words) {
   if (words.size() != 4) puzzled(words);
-  for (NodeIndex sender = 0; sender < cluster_.size(); ++sender) {
-    for (NodeIndex receiver = 0; receiver < cluster_.size(); ++receiver) {
-      if (cluster_.node(sender).config().region != cluster_.node(receiver).config().region)
-        cluster_.network().set_distance(sender, receiver, duration_of(words[3]));
-    }
-  }
+  cluster_.set_latency_between_regions(duration_of(words[3]));
 }
 
 void Actor::drain(const Words& words) {
