@@ -117,20 +117,40 @@ void RegionsRun::switch_over(NodeIndex primary) {
   if (lease_lapses() != lapses) violate("I37", "a server has lost its lease during a switchover");
 }
 
-// Most disks stay slow, or only that of the new primary. The failover may interrupt the service several times, but the interruptions must come to an end.
+// Every disk takes almost as long for a sync as the manual allows. A failover at home must not interrupt the service.
+void RegionsRun::fail_over_on_tolerable_disks(NodeIndex primary) {
+  const Duration latency = world_.lease_ttl / 8 - up_to(milliseconds(10));
+  for (NodeIndex node = 0; node < cluster_.size(); ++node)
+    cluster_.node(node).disk().set_pace({latency, latency});
+  cluster_.run_for(seconds(3));
+  const NodeIndex successor = any_of(members(cluster_.shard_of(primary), region_of(primary)));
+  cluster_.call(successor, {"FAILOVER"});
+  if (!cluster_.wait_until([&] { return cluster_.serves(successor); }, seconds(5)) ||
+      cluster_.wait_until([&] { return !cluster_.serves(successor); }, seconds(10)))
+    violate("liveness", "disks within the stated limit interrupt a planned failover");
+  restore_disks();
+}
+
+// Most disks are slower than that, or only the disk of the new primary is. The failover may interrupt the service several times,
+// but the interruptions must come to an end.
 void RegionsRun::fail_over_on_slow_disks(NodeIndex primary) {
   const ShardId shard = cluster_.shard_of(primary);
-  const Duration latency = milliseconds(150) + up_to(milliseconds(350));
   const NodeIndex successor = any_of(members(shard, rng_.below(2)));
   const bool are_most_slow = rng_.below(2) == 0;
+  const Duration latency = milliseconds(are_most_slow ? 125 : 400) + up_to(milliseconds(350));
   for (NodeIndex node = 0; node < cluster_.size(); ++node) {
-    if (are_most_slow ? rng_.below(8) != 0 : node == successor)
+    if (are_most_slow ? rng_.below(4) != 0 : node == successor)
       cluster_.node(node).disk().set_pace({latency, latency});
   }
   cluster_.call(successor, {"FAILOVER"});
   cluster_.run_for(seconds(40));
-  if (cluster_.wait_until([&] { return !cluster_.primary_of(shard); }, seconds(10)))
+  // With swim.serve-without-majority, a substitute may have replaced the shard.
+  if (cluster_.wait_until([&] { return !cluster_.primary_of(cluster_.shard_of(successor)); }, seconds(10)))
     violate("liveness", "a shard with slow disks does not recover from a planned failover");
+  restore_disks();
+}
+
+void RegionsRun::restore_disks() {
   for (NodeIndex node = 0; node < cluster_.size(); ++node) cluster_.node(node).disk().set_pace({});
   if (settle("a failover on slow disks"))
     ledger_.expect_writes(began_, cluster_.now(), "a failover on slow disks");

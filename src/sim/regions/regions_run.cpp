@@ -96,6 +96,9 @@ void RegionsRun::run_single_events() {
                   {&RegionsRun::slow_down_home, &RegionsRun::fail_over_on_slow_disks,
                    &RegionsRun::restart_home, &RegionsRun::promote_beside_newer_region,
                    &RegionsRun::restart_chosen_replica, &RegionsRun::promote_beside_busy_primary});
+  for (int weight = 0; has_three_voters() && weight < 8; ++weight)
+    events.insert(events.end(),
+                  {&RegionsRun::fail_over_on_tolerable_disks, &RegionsRun::fail_over_on_slow_disks});
   for (int weight = 0; has_untimely_moves() && weight < 4; ++weight)
     events.insert(events.end(),
                   {&RegionsRun::undo_switchover, &RegionsRun::move_home_to_small_servers,

@@ -64,7 +64,9 @@ class RegionsRun {
   void lose_new_home(NodeIndex primary);
   void recover_home(const ShardId& shard, Region home);
   void outdate_home(NodeIndex primary);
+  void fail_over_on_tolerable_disks(NodeIndex primary);
   void fail_over_on_slow_disks(NodeIndex primary);
+  void restore_disks();
   void slow_down_home(NodeIndex primary);
   void restart_home(NodeIndex primary);
 
