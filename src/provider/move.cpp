@@ -172,6 +172,7 @@ void Provider::State::finish_move(Instant now) {
     move->step = PendingMove::Step::record;
     record.membership = {record.membership.number + 1, record.move.target, move->epoch};
     record.move = {};
+    peer_leases.clear();  // A peer whose lease ended in the old shard may hold one in the new shard.
     move->next_try = Instant::never();
     move->write = save_node_record();
     return;
