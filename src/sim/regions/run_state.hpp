@@ -79,6 +79,7 @@ class RegionsRun {
   void restart_chosen_replica(NodeIndex primary);
   std::string promote_with_force_if_needed(NodeIndex coordinator, Region lost);  // It returns the last reply.
   bool promote_until_served(Region to);
+  void resume_waiting_homes(Region home);
   void lose_promoted_region(NodeIndex primary);
   void lose_promoted_region_during_sync(NodeIndex primary);
 
