@@ -19,15 +19,14 @@ std::vector<NodeId> awaited_remote_copies(const LocalNode& local,
     if (!may_be_in_another_region(local, node) || !is_silent(node)) continue;
     const auto& member = *local.view.member(node);
     const bool has_lost_its_disk = member.health != contract::Health::ok && replacement_of(local, member);
-    if (!has_lost_its_disk && VSWIM_RULE(region_silent_copy)) awaited.push_back(node);
+    if (!has_lost_its_disk && VSWIM_RULE(region_restart_snapshot)) awaited.push_back(node);
   }
   return awaited;
 }
 
 std::string remote_wait_warning(const LocalNode& local, const std::vector<NodeId>& awaited) {
-  return "this server has restarted with a snapshot or without data, so it waits for remote replicas that "
-         "may "
-         "have newer data: " +
+  return "this server has restarted with a snapshot or without data, so it waits for remote replicas "
+         "that may have newer data: " +
          joined(awaited, ", ", [&](const NodeId& node) { return local.name_of(node); }) +
          ". To serve without their data, run CLUSTER FAILOVER FORCE on this server";
 }
