@@ -92,6 +92,8 @@ struct UpdateShardLog {
   Batch batch;
   // The batch takes no right from these members, so a provider may settle it before they have applied it (rule L14).
   std::vector<NodeId> unaffected{};
+  // The expected revisions are from this namespace. If the node has moved to another shard since, the outcome is `stale`.
+  std::optional<std::uint64_t> namespace_number{};
 };
 struct StandFirst {  // advisory rank in the next election, 0 = should lead now
   std::uint32_t rank = 0;

@@ -169,6 +169,10 @@ void Provider::State::propose(Instant now, const contract::UpdateShardLog& opera
     complete(operation.ticket, contract::Outcome::failed, "this node is between two shards");
     return;
   }
+  if (operation.namespace_number.value_or(namespace_number) != namespace_number) {
+    complete(operation.ticket, contract::Outcome::stale, "this node moved to another shard meanwhile");
+    return;
+  }
   last_proposal = last_proposal.next();
   proposals.emplace(last_proposal, operation.ticket);
   seat->propose(now, last_proposal, operation.batch, operation.unaffected);

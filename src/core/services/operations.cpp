@@ -38,7 +38,9 @@ Ticket Operations::submit(contract::Operation operation, Then then) {
 
 Ticket Operations::write_log(contract::Batch batch, Then then) {
   auto unaffected = unaffected_by(local_, batch);
-  return submit(contract::UpdateShardLog{{}, std::move(batch), std::move(unaffected)}, std::move(then));
+  return submit(
+      contract::UpdateShardLog{{}, std::move(batch), std::move(unaffected), local_.log.namespace_number()},
+      std::move(then));
 }
 
 Ticket Operations::write_gossip(contract::Batch batch, contract::Scope scope) {

@@ -234,6 +234,23 @@ TEST_CASE("a node that left a shard can come back at once") {
   }
 }
 
+TEST_CASE("a write that was meant for the log of a former shard is refused") {
+  World world;
+  world.add(1);
+  REQUIRE(world.run_until(seconds(5), [&] { return world.leased(1); }));
+  const auto write_for = [&](std::uint64_t namespace_number, const std::string& key) {
+    const contract::UpdateShardLog update{{}, {{key, "1", {}}}, {}, namespace_number};
+    return world.result(1, world.submit(1, update)).outcome;
+  };
+  REQUIRE(write_for(1, "a") == Outcome::ok);
+  const contract::RemoveFromShard leave{{}, world.nodes[1].provider->node_id()};
+  REQUIRE(world.result(1, world.submit(1, leave)).outcome == Outcome::ok);
+  REQUIRE(world.run_until(seconds(5), [&] { return world.leased(1); }));
+  CHECK(write_for(1, "b") == Outcome::stale);
+  CHECK(logged(world, 1, "b").empty());
+  CHECK(write_for(2, "b") == Outcome::ok);
+}
+
 TEST_CASE("a stale expectation is refused and changes nothing") {
   World world;
   world.add(1);
