@@ -121,6 +121,7 @@ struct EngineReport {  // pushed at every change of role or link, and at least e
   DataVersion loaded;
   std::optional<ShardId> loaded_of;
   bool loaded_append_only = false;
+  bool loaded_abandoned_file = false;  // An earlier process had stopped appending to that file.
   std::optional<std::uint64_t>
       loaded_age_ms;                   // how long before it was loaded the append-only file was last written
   std::uint32_t replicas = 0;          // primary: connected replicas that have its data and get what is new

@@ -21,7 +21,7 @@ namespace {
 // and so on. The last line has the first mark of a base or a shard, which stays.
 constexpr std::size_t line_bytes = 256, lines = 16;
 constexpr std::uint64_t no_base = 0;  // or an empty one, which is like any other
-constexpr std::string_view primary_word = "primary";
+constexpr std::string_view primary_word = "primary", abandoned_word = "abandoned";
 
 std::size_t line_of(std::uint64_t number, bool first) {
   return first ? lines - 1 : std::min(static_cast<std::size_t>(std::countr_zero(number)), lines - 2);
@@ -57,7 +57,7 @@ std::uint64_t AofMarks::length_of_last_part() const {
 }
 
 void AofMarks::note_load() {
-  if (length_of_last_part() < length_before_load_) close();
+  if (length_of_last_part() < length_before_load_) close(false);
 }
 
 // A line is a checksum and the words that it is of.
@@ -79,7 +79,7 @@ std::vector<AofMarks::Mark> AofMarks::read() const {
     if (!words || !id) continue;
     mark.age.shard = *id;
     if (std::string role; words >> mark.age.history >> role) mark.age.of_primary = role == primary_word;
-    words >> mark.boot;
+    if (std::string state; words >> mark.boot >> state) mark.is_abandoned = state == abandoned_word;
     marks.push_back(mark);
   }
   std::ranges::sort(marks, std::greater{}, &Mark::number);
@@ -101,13 +101,16 @@ bool AofMarks::write(const Mark& mark, bool first) {
         .append(mark.age.of_primary ? primary_word : "replica")
         .append(" ")
         .append(std::to_string(mark.boot));
+  if (!mark.age.history.empty() && mark.is_abandoned) text.append(" ").append(abandoned_word);
   std::string line = std::to_string(hash64(text)) + ' ' + text;
   line.resize(line_bytes - 1, ' ');
   line += '\n';
   runtime::FileDescriptor file(::open(path_.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644));
   const auto at = static_cast<off_t>(line_of(mark.number, first) * line_bytes);
   if (::pwrite(file.get(), line.data(), line_bytes, at) != static_cast<ssize_t>(line_bytes)) return false;
-  const auto kind = [](const Mark& one) { return std::tie(one.age.reign, one.age.of_primary, one.boot); };
+  const auto kind = [](const Mark& one) {
+    return std::tie(one.age.reign, one.age.of_primary, one.boot, one.is_abandoned);
+  };
   is_unsynced_ = !first && kind(mark) == kind(last_);
   if (!is_unsynced_) sync_.request({.file = path_, .with_folder = first});
   return true;
@@ -169,7 +172,7 @@ std::optional<AofMarks::Found> AofMarks::find() const {
       if (number == mark.place.part) commands.seekg(static_cast<std::streamoff>(mark.place.length));
       behind += replicated_bytes(commands);
     }
-    Found found{mark.age, behind > 0, cut_short || (mark.boot != 0 && mark.boot != boot)};
+    Found found{mark.age, behind > 0, cut_short || (mark.boot != 0 && mark.boot != boot), mark.is_abandoned};
     found.age.offset += behind;
     return found;
   }
@@ -223,12 +226,14 @@ void AofMarks::mark(const DataAge& age, std::uint64_t unwritten) {
   write_waiting();
 }
 
-void AofMarks::close() {
+void AofMarks::close(bool is_abandoned) {
   waiting_.reset();
-  if (!last_.age.of_primary) return;
+  const bool is_news = is_abandoned && !last_.is_abandoned && !last_.age.history.empty();
+  if (!last_.age.of_primary && !is_news) return;
   Mark closed = last_;
   ++closed.number;
   closed.age.of_primary = false;
+  closed.is_abandoned |= is_abandoned;
   failed_ = !write(closed, false);
   last_ = closed;
 }

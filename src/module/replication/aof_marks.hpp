@@ -39,6 +39,7 @@ class AofMarks {
     bool goes_on = false;  // behind the mark; the offset includes that
     // It lacks something that a later mark says it had, or the machine has rebooted and may have lost both.
     bool cut_short = false;
+    bool is_abandoned = false;  // as in abandon()
   };
   std::optional<Found> find() const;  // how old the append-only file is, as it lies there
 
@@ -50,8 +51,8 @@ class AofMarks {
   bool is_left_behind();
   // After look(): the file has this data, when the server has appended so many bytes more.
   void mark(const DataAge& age, std::uint64_t unwritten);
-  // The server has stopped appending or fails to, so the file may lack writes that this primary has sent.
-  void close();
+  // The server has stopped appending or fails to, so the file may lack any number of later writes.
+  void abandon() { close(true); }
   std::optional<std::filesystem::path> last_part() const;  // the file to which the server appends
   std::filesystem::path base() const;  // the dump with which the file begins; it is empty if there is none
   bool failed() const { return failed_; }  // the disk did not take the last one
@@ -71,7 +72,9 @@ class AofMarks {
     Place place;
     std::uint64_t print = 0;  // of the part, up to that length
     std::uint64_t boot = 0;   // Later writes are in the file only until this boot ends; 0 if they are synced.
+    bool is_abandoned = false;
   };
+  void close(bool is_abandoned);   // The file may lack writes that this primary has sent.
   std::vector<Mark> read() const;  // the newest first
   std::optional<AofManifest> read_manifest() const;
   std::optional<std::uint64_t> print_of_base(const AofManifest& manifest) const;

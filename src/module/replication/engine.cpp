@@ -282,7 +282,7 @@ std::optional<std::uint64_t> Engine::unwritten_aof() const {
 void Engine::mark_aof() {
   histories_.retry_save();  // This runs ten times a second, and at a shutdown.
   if (known_.history.empty() || loading_) return;
-  if (!has_aof() || refusal_ == "MISCONF" || aof_marks.is_left_behind()) return aof_marks.close();
+  if (!has_aof() || refusal_ == "MISCONF" || aof_marks.is_left_behind()) return aof_marks.abandon();
   if (!aof_marks.look() && !mark_wanted_) return;
   const ReplicationInfo info = read_replication();
   if (info.history != known_.history || info.sync_in_progress || emptied_) return;
@@ -311,6 +311,7 @@ void Engine::judge_loaded_aof() {
   aof_is_undated_ = !found || (found->goes_on && loaded_of_ && loaded_of_ != found->age.shard);
   if (aof_is_undated_) return log_.notice("it is not known how old the append-only file is");
   const DataAge& age = found->age;
+  loaded_abandoned_file_ = found->is_abandoned;
   loaded_of_ = age.shard;
   loaded_version_ = histories_.version_at(age.history, age.offset);
   if (loaded_version_.history == age.history) {  // It has been written to since its history began.
@@ -431,6 +432,7 @@ core::EngineReport Engine::report(Instant now) {
   report.loaded_functions = loaded_functions_;
   report.loaded_of = loaded_of_;
   report.loaded_append_only = loaded_append_only_;
+  report.loaded_abandoned_file = loaded_abandoned_file_;
   report.loaded_age_ms = loaded_age_ms_;
   report.replicas = info.replicas_online;
   report.syncing_replicas = info.replicas - info.replicas_online;
@@ -445,7 +447,7 @@ core::EngineReport Engine::report(Instant now) {
     next_refusal_ = now + refusal_interval;
     if (loads_from_disk_) load_syncs_from_disk(true);  // Somebody may have changed the setting.
     // The file must stop counting as complete before anybody hears of the error and restarts the server.
-    if (refusal_ == "MISCONF") aof_marks.close();
+    if (refusal_ == "MISCONF") aof_marks.abandon();
     if (refusal_ != "MISCONF" || info.is_replica) tolerate_disk_errors(refusal_ == "MISCONF");
   }
   report.refusal = refusal_;

@@ -122,7 +122,7 @@ class Engine {
   bool emptied_ = false;  // as a replica; its history is its former primary's still
   enum class Loaded : std::uint8_t { nothing, just_now, judged } loaded_ = Loaded::nothing;
   core::DataVersion loaded_version_;
-  bool loaded_functions_ = false, loaded_append_only_ = false;
+  bool loaded_functions_ = false, loaded_append_only_ = false, loaded_abandoned_file_ = false;
   std::optional<ShardId> loaded_of_;
   std::optional<std::uint64_t> loaded_age_ms_;
   // The modification time of a dump of unknown version, for as long as the data descends from it.

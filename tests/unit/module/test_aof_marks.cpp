@@ -105,8 +105,10 @@ TEST_CASE("marks tell whether a file has all that its primary wrote") {
   }
   CHECK(found().age == DataAge{folder.shard, 7, folder.offset, "history", true});
   CHECK_FALSE(found().cut_short);
-  folder.marks.close();
+  CHECK_FALSE(found().is_abandoned);
+  folder.marks.abandon();
   CHECK(found().age == DataAge{folder.shard, 7, folder.offset, "history", false});
+  CHECK(found().is_abandoned);
   std::filesystem::resize_file(folder.path / "part", 2 * one_write.size());
   CHECK(found().cut_short);
 }
