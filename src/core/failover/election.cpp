@@ -178,7 +178,10 @@ void Election::step() {
     return (view_.is_alive(peer) && !clock_.due(exchanging->deadline + round_trip)) ||
            (may_have_more && !clock_.due(remote_deadline));
   };
-  if (std::ranges::none_of(local_.shard_members(), is_awaited)) {
+  // A primary that has left may have joined a successor of this shard. Writes here would then be lost.
+  const bool awaits_news = is_in_unknown_shard(local_, *lost) && VSWIM_RULE(region_election_news) &&
+                           !clock_.due(s_.deposed_at + settings_.lease_ttl);
+  if (!awaits_news && std::ranges::none_of(local_.shard_members(), is_awaited)) {
     const auto remote = awaited_remote_copies(local_, is_silent);
     if (remote.empty()) return decide(since);
     exchanging->waiting_note(out_, NoteLevel::warning, "failover: " + remote_wait_warning(local_, remote));

@@ -111,9 +111,7 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   }
   // A member that has left in the meantime may have taken over. It does not respond, so gossip gets time to bring that news.
   for (const auto& node : s_.members_seen) {
-    const bool is_in_unknown_shard =
-        view_.is_alive(node) && !view_.is_peer(node) && local_.slots_of(view_.member(node)->shard).none();
-    if (is_in_unknown_shard && VSWIM_RULE(region_restart_news)) nodes.insert(node);
+    if (is_in_unknown_shard(local_, node) && VSWIM_RULE(region_restart_news)) nodes.insert(node);
   }
   // A remote replica that seems to have failed may only be frozen for a moment. And what it has responded still holds if the link
   // fails.
@@ -146,8 +144,8 @@ RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& pe
     if (is_silent(peer)) continue;
     view.answers.push_back(s_.responses.at(peer));
     const bool may_have_deletions = view.answers.back().has_copy && has.keys > 0;
-    view.remote_has_more |=
-        local_.is_remote(peer) && (!is_known_empty(peer) || may_have_deletions) && !has_everything(local_);
+    view.remote_has_more |= may_be_in_another_region(local_, peer) &&
+                            (!is_known_empty(peer) || may_have_deletions) && !has_everything(local_);
     // A replica that has promised to stand and has not by now is prevented from it. An empty primary waits for it all the same,
     // and every primary waits for one that has the confirmed writes.
     const auto promise = asking.promised.find(peer);

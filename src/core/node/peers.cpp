@@ -89,6 +89,11 @@ std::vector<NodeId> servers_of_ancestors(const LocalNode& local) {
   return servers;
 }
 
+bool is_in_unknown_shard(const LocalNode& local, const NodeId& node) {
+  return local.view.is_alive(node) && !local.view.is_peer(node) &&
+         local.slots_of(local.view.member(node)->shard).none();
+}
+
 bool peer_is_loading_files(const LocalNode& local) {
   const auto is_loading = [&](const NodeId& peer) { return local.says(peer, &NodeInfo::loads_files); };
   return VSWIM_RULE(loading_peers) && std::ranges::any_of(local.reachable_peers(), is_loading);

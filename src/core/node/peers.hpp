@@ -20,6 +20,8 @@ std::optional<NodeId> best_successor(const LocalNode& local, std::vector<NodeId>
 std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Member& gone);
 // Returns the servers that are still in a shard in whose place this node's shard was founded.
 std::vector<NodeId> servers_of_ancestors(const LocalNode& local);
+// The node has moved to a shard whose slots are unknown here. That shard may have replaced this one, and gossip has yet to say so.
+bool is_in_unknown_shard(const LocalNode& local, const NodeId& node);
 // A server that is loading its files does not know yet what it has. A node that has only a file itself waits for it.
 bool peer_is_loading_files(const LocalNode& local);
 
