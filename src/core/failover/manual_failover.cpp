@@ -217,7 +217,12 @@ void ManualFailover::step() {
   if (!is_alone && (!log_.primaryship() || log_.primaryship()->node != attempt_->primary))
     return local_.is_replica_role() ? end("failover: another node became primary meanwhile")
                                     : attempt_.reset();
-  if (mode() == Mode::takeover && (majority_is_silent() || clock_.due(attempt_->deadline))) {
+  // If the successor of this shard is lost, the old log may still have a quorum, but a primary that it names would not serve.
+  const bool has_lost_successor = uses_.kinship.winner_by_user() &&
+                                  !replaced_shards(local_).contains(local_.shard()) &&
+                                  VSWIM_RULE(takeover_lost_successor);
+  if (mode() == Mode::takeover &&
+      (has_lost_successor || majority_is_silent() || clock_.due(attempt_->deadline))) {
     attempt_.reset();
     return uses_.founder.found(true);
   }
