@@ -330,11 +330,97 @@ def test_a_home_that_has_resumed_empty_stops_when_it_finds_a_remote_copy():
     with separated_pair_without_persistence() as (cluster, home, remote):
         home.lose()
         home.start()
+        wait_for_status(home, "DOWN", f"{home.port} CLUSTER FAILOVER FORCE")
+        wait_until(lambda: home.call("CLUSTER", "FAILOVER", "FORCE"), "the home is forced")
         wait_until(lambda: home.call("GET", "key") is None, "the home serves without data", LIMIT_S)
         cluster.restore()
         wait_for_status(home, "DOWN", f"{remote.port} CLUSTER FAILOVER FORCE")
         wait_until(lambda: remote.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
         equal(wait_until(lambda: remote.call("GET", "key"), "the remote copy is served", LIMIT_S), "value", "the key")
+
+
+def test_the_status_says_how_to_continue_if_a_successor_restarts_before_it_has_served():
+    # The successor waits for one lease before it serves, which leaves time to stop it.
+    with TwoRegions(1, 1, {"appendonly": "yes", "swim.lease-ttl-ms": 3000}).assemble() as cluster:
+        (home,), (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "key", "old"), "a write")
+        cluster.wait_replicated()
+        cluster.cut()
+        wait_until(lambda: home.call("SET", "key", "new"), "a write that does not cross the link")
+        move(remote, *PROMOTE, "FORCE")
+        wait_until(lambda: "creates a new shard" in remote.log(), "the promotion has begun", LIMIT_S)
+        time.sleep(0.5)
+        remote.lose()
+        cluster.restore()
+        remote.start()
+        wait_until(lambda: "a replica in another region has newer data" in remote.log(), "the successor waits", LIMIT_S)
+        wait_for_status(remote, "DOWN", f"{home.port} CLUSTER FAILOVER FORCE")
+        wait_until(lambda: home.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
+        equal(wait_until(lambda: home.call("GET", "key"), "the newer copy is served", LIMIT_S), "new", "the key")
+
+
+def test_one_takeover_is_enough_if_the_successor_is_lost_and_the_old_home_is_back():
+    with TwoRegions(1, 2, {"swim.lease-ttl-ms": 3000}).assemble() as cluster:
+        (home,), west = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "key", "value"), "a write")
+        cluster.wait_replicated()
+        cluster.cut()
+        move(west[0], *PROMOTE, "FORCE")
+        successor = wait_until(lambda: next((one for one in west if "creates a new shard" in one.log()), None), "the promotion")
+        time.sleep(0.5)
+        successor.lose()
+        cluster.restore()
+        survivor = next(one for one in west if one is not successor)
+        wait_until(lambda: "another shard in place of this one" in home.log(), "the old home learns of the successor", LIMIT_S)
+        wait_for_status(survivor, "continue with a copy from before the takeover", "in sync")
+        equal(survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK", "TAKEOVER")
+        equal(wait_until(lambda: survivor.call("GET", "key"), "the survivor serves", LIMIT_S), "value", "the key")
+
+
+def keeps_newer_remote_copy(cluster, restarted, remote):
+    """The server has restarted without the key while the link is cut."""
+    wait_for_status(restarted, "cannot be reached and may be newer", f"{restarted.port} CLUSTER FAILOVER FORCE")
+    wait_until(lambda: "so it waits for remote replicas" in restarted.log(), "the timeout has passed", LIMIT_S)
+    cluster.restore()
+    wait_for_status(restarted, "DOWN", f"{remote.port} CLUSTER FAILOVER FORCE")
+    wait_until(lambda: remote.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
+    equal(wait_until(lambda: remote.call("GET", "key"), "the remote copy is served", LIMIT_S), "value", "the key")
+
+
+def test_a_promoted_server_that_restarts_with_an_older_snapshot_waits_for_the_former_home():
+    with TwoRegions(1, 1, {"save": '""'}).assemble() as cluster:
+        (home,), (promoted,) = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "older", "value"), "a write")
+        cluster.wait_replicated()
+        promoted.call("SAVE")
+        home.call("SET", "key", "value")
+        cluster.wait_replicated()
+        cluster.cut()
+        move(promoted, *PROMOTE, "FORCE")
+        wait_until(lambda: promoted.call("GET", "key") == "value", "the promoted server serves", LIMIT_S)
+        promoted.lose()
+        promoted.start()
+        keeps_newer_remote_copy(cluster, promoted, home)
+
+
+def test_a_home_that_had_switched_off_its_append_only_file_waits_for_a_remote_copy():
+    with TwoRegions(1, 1, {"appendonly": "yes", "appendfsync": "always"}).assemble() as cluster:
+        (home,), (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: home.call("SET", "older", "value"), "a write")
+        marks = home.folder / "nodes.conf.swim.marks"
+        wait_until(lambda: "primary" in marks.read_text(), "the age of the file is recorded")
+        home.call("CONFIG", "SET", "appendonly", "no")
+        wait_until(lambda: "abandoned" in marks.read_text(), "the end of the file is recorded")
+        home.call("SET", "key", "value")
+        cluster.wait_replicated()
+        cluster.cut()
+        home.lose()
+        home.start()
+        keeps_newer_remote_copy(cluster, home, remote)
 
 
 def test_a_set_is_promoted_while_its_home_is_only_cut_off():

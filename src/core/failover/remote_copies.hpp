@@ -11,8 +11,8 @@ namespace vswim::core {
 // This includes a member whose region is unknown, because the saved gossip may be too old to name it.
 bool may_be_in_another_region(const LocalNode& local, const NodeId& node);
 
-// Returns the remote replicas for which this server waits without a timeout. It does so only if it has restarted with a snapshot,
-// which may be of any age, or with no data. An append-only file lacks only the last moments.
+// Returns the remote servers for which this one waits without a timeout. It does so only if it has restarted with no data, or with a
+// file that may be of any age.
 std::vector<NodeId> awaited_remote_copies(const LocalNode& local,
                                           const std::function<bool(const NodeId&)>& is_silent);
 

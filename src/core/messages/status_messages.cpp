@@ -117,6 +117,7 @@ constexpr std::tuple fields{Field{"offset", &Facts::offset, number(), Rule::alwa
                             Field{"home", &Facts::home, word, Rule::lenient},
                             Field{"copy", &Facts::has_copy, flag()},
                             Field{"evicts", &Facts::would_evict, flag()},
+                            Field{"awaits-remote", &Facts::awaits_remote_copy, flag()},
                             Field{"empty", &Facts::doubtful_slots, all_slots},
                             Field{"copied", &Facts::copied_slots, all_slots},
                             Field{"emptied", &Facts::emptied_slots, all_slots},

@@ -92,6 +92,8 @@ struct Facts {  // what a node says of itself, and of its shard's log as it sees
   std::string home{};
   bool has_copy = false;     // A takeover could use it.
   bool would_evict = false;  // as in EngineReport
+  bool awaits_remote_copy =
+      false;  // It has restarted, and a server in another region that is down may have more.
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 

@@ -2,6 +2,7 @@
 
 #include "base/mutation.hpp"
 #include "base/text.hpp"
+#include "core/failover/remote_copies.hpp"
 #include "core/failover/rival_takeovers.hpp"
 #include "core/formation/places.hpp"
 #include "core/node/peers.hpp"
@@ -144,10 +145,23 @@ SlotsByShard slots_taken_over(const LocalNode& local) {
   return taken;
 }
 
+// A successor announces its slots only once it serves. If it has to wait after a restart, the shard that it has replaced may
+// dissolve before then. Those slots must not be reported as unassigned, because the successor has their keys.
+void add_unannounced_slots(const LocalNode& local, Cluster& cluster) {
+  for (auto& shard : cluster.shards) {
+    const auto* founding = local.lineage.founding(shard.id);
+    if (founding == nullptr || shard.successor || !VSWIM_RULE(region_unannounced_slots)) continue;
+    const bool has_served = local.view.global().value(key_text(ShardEpochKey{shard.id})) != nullptr;
+    if (!has_served) shard.slots |= founding->slots & cluster.unowned();
+  }
+}
+
 void add_region_facts(const Components& c, Facts& facts) {
   const auto age = c.copy_age.age();
   if (age) facts.age_ms = static_cast<std::uint64_t>(age->ms()) + 1;
   if (c.local.settings.region.empty()) return;
+  const auto is_down = [&](const NodeId& node) { return !c.local.view.is_alive(node); };
+  facts.awaits_remote_copy = !awaited_remote_copies(c.local, is_down).empty();
   const auto& slots = c.local.log.slots();
   const auto active = slots.where([](const SlotEntry& one) { return one.state == SlotState::active; });
   facts.complete_slots = age ? c.copy_age.complete_slots() : active;
@@ -399,6 +413,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     add_home(c.local, shard);
     cluster.shards.push_back(std::move(shard));
   }
+  add_unannounced_slots(c.local, cluster);
   cluster.sort_shards();
   add_replaced_servers(cluster);
   if (auto warning = foreign_seed_warning(cluster)) cluster.warnings.push_back(std::move(*warning));

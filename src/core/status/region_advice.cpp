@@ -99,9 +99,11 @@ std::optional<Advice> advice_on_silent_copy(const Cluster& cluster, const Shard&
   const auto silent =
       std::ranges::find_if(shard.nodes, [](const Node& node) { return node.is_remote && !node.facts; });
   const Node* survivor = best_survivor(shard, true);
-  if (silent == shard.nodes.end() || survivor == nullptr || !survivor->facts->awaits.empty())
-    return std::nullopt;
-  return Advice{shard_name(cluster, shard) + " is down, and its copy in region " + silent->region +
+  if (survivor == nullptr || !survivor->facts->awaits.empty()) return std::nullopt;
+  // The copy may be in the shard that this one has replaced, or its region may be unknown since the restart.
+  if (silent == shard.nodes.end() && !survivor->facts->awaits_remote_copy) return std::nullopt;
+  const auto region = silent == shard.nodes.end() ? "another region" : "region " + silent->region;
+  return Advice{shard_name(cluster, shard) + " is down, and its copy in " + region +
                     " cannot be reached and may be newer",
                 "start its servers that are down, restore the link, and look again in 10 s; to continue "
                 "without any newer copy: " +
@@ -264,7 +266,8 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
   }
   const auto is_elsewhere = [&](const Shard& other) {
     return std::ranges::any_of(other.nodes, [&](const Node& node) {
-      return regions_differ(node.region, finding.shards.front()->home);
+      return regions_differ(node.region, finding.shards.front()->home) ||
+             (node.facts && node.facts->awaits_remote_copy);
     });
   };
   if (finding.shards.empty() || finding.shards.front()->home.empty() ||
