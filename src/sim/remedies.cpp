@@ -36,8 +36,10 @@ std::vector<std::string> texts_after(std::string_view text, std::string_view sta
   return found;
 }
 
-// Runs "valkey-cli -h HOST -p PORT CLUSTER ..." wherever the remedies of the findings that are down name a live server.
-void follow_remedies(Cluster& cluster, std::string_view status) {
+}  // namespace
+
+void follow_remedies(Cluster& cluster, NodeIndex asked) {
+  const auto status = cluster.call(asked, {"STATUS", "JSON"}).value_or("");
   const auto levels = texts_after(status, R"({"level":")", "\"");
   const auto remedies = texts_after(status, R"("remedy":")", "\"");
   for (std::size_t finding = 0; finding < levels.size(); ++finding) {
@@ -58,8 +60,6 @@ void follow_remedies(Cluster& cluster, std::string_view status) {
   }
 }
 
-}  // namespace
-
 void check_remedies(Cluster& cluster, Rng rng) {
   auto alive = live_nodes(cluster);
   std::string lost;
@@ -74,7 +74,7 @@ void check_remedies(Cluster& cluster, Rng rng) {
   for (int round = 0; round < rounds_max; ++round) {
     if (cluster.wait_until([&] { return all_slots_are_served(cluster); }, patience, milliseconds(500)))
       return;
-    follow_remedies(cluster, cluster.call(alive[rng.below(alive.size())], {"STATUS", "JSON"}).value_or(""));
+    follow_remedies(cluster, alive[rng.below(alive.size())]);
   }
   const auto text = cluster.call(alive.front(), {"STATUS"}).value_or("none");
   cluster.oracle().violations.add(

@@ -7,6 +7,9 @@
 
 namespace vswim::sim {
 
+// Asks for the status, and runs "valkey-cli -h HOST -p PORT CLUSTER ..." wherever the remedy of an outage names a live server.
+void follow_remedies(Cluster& cluster, NodeIndex asked);
+
 void check_remedies(Cluster& cluster, Rng rng);
 
 }  // namespace vswim::sim

@@ -1,5 +1,6 @@
 // Events in which the region that is promoted has troubles of its own: its copies are down, empty or in doubt, or it is lost too.
 #include "sim/regions/run_state.hpp"
+#include "sim/remedies.hpp"
 
 namespace vswim::sim {
 
@@ -126,23 +127,13 @@ void RegionsRun::promote_after_missed_move(NodeIndex /*primary*/) {
     promote_with_force_if_needed(any_of(sides_[to]), lost);
     cluster_.run_for(seconds(15));
   }
-  resume_waiting_homes(to);
+  // A surviving shard that has restarted with snapshots waits for its replicas in the lost region.
+  cluster_.run_for(seconds(5));
+  follow_remedies(cluster_, any_of(sides_[to]));
   if (!promote_until_served(to) || !settle("a promotion after a missed migration")) return;
   ledger_.expect_writes(began_, replicated, "a promotion after a missed migration");
   close_open_slots();
   ledger_.checks_reads = true;
-}
-
-// A shard that has restarted with snapshots waits for its replicas in the lost region. The operator runs the command that the
-// status shows.
-void RegionsRun::resume_waiting_homes(Region home) {
-  cluster_.run_for(seconds(5));
-  const auto status = cluster_.call(any_of(sides_[home]), {"STATUS"}).value_or("");
-  for (const auto node : sides_[home]) {
-    const auto address = cluster_.node(node).config().bus.ip_text();
-    if (status.find("without any newer copy: valkey-cli -h " + address + " ") != std::string::npos)
-      cluster_.call(node, {"FAILOVER", "FORCE"});
-  }
 }
 
 // Begins a key-by-key migration.

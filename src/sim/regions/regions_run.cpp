@@ -103,6 +103,9 @@ void RegionsRun::run_single_events() {
     events.insert(events.end(),
                   {&RegionsRun::undo_switchover, &RegionsRun::move_home_to_small_servers,
                    &RegionsRun::promote_while_bus_is_blocked, &RegionsRun::promote_past_stuck_script});
+  for (int weight = 0; has_failing_successors() && weight < 8; ++weight)
+    events.insert(events.end(), {&RegionsRun::restart_successor, &RegionsRun::lose_successor,
+                                 &RegionsRun::empty_successor});
   if (has_outdated_copies()) events.insert(events.end(), 16, &RegionsRun::promote_after_missed_move);
   if (has_third_region()) {
     events.insert(events.end(), 5, &RegionsRun::promote_two_regions);

@@ -36,6 +36,7 @@ class RegionsRun {
   bool has_three_voters() const { return settings_.seed % 32 == 26; }
   bool has_untimely_moves() const { return settings_.seed % 32 == 17; }
   bool has_outdated_copies() const { return settings_.seed % 32 == 18; }
+  bool has_failing_successors() const { return settings_.seed % 32 == 27; }
   bool has_third_region() const { return settings_.seed % 16 == 15; }
   Duration replication_delay() const { return seconds(has_long_delays() ? 14 : 4); }
 
@@ -79,9 +80,15 @@ class RegionsRun {
   void restart_chosen_replica(NodeIndex primary);
   std::string promote_with_force_if_needed(NodeIndex coordinator, Region lost);  // It returns the last reply.
   bool promote_until_served(Region to);
-  void resume_waiting_homes(Region home);
   void lose_promoted_region(NodeIndex primary);
   void lose_promoted_region_during_sync(NodeIndex primary);
+
+  // failing_successors.cpp
+  std::optional<NodeIndex> promote_beside_cut_off_home(NodeIndex primary);
+  void recover_by_advice(NodeIndex asked, const std::string& event);
+  void restart_successor(NodeIndex primary);
+  void lose_successor(NodeIndex primary);
+  void empty_successor(NodeIndex primary);
 
   // damaged_regions.cpp
   void promote_while_newest_copy_is_down(NodeIndex primary);
