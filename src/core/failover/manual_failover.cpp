@@ -220,7 +220,7 @@ void ManualFailover::step() {
   // If the successor of this shard is lost, the old log may still have a quorum, but a primary that it names would not serve.
   const bool has_lost_successor = uses_.kinship.winner_by_user() &&
                                   !replaced_shards(local_).contains(local_.shard()) &&
-                                  VSWIM_RULE(takeover_lost_successor);
+                                  VSWIM_RULE(region_lost_successor);
   if (mode() == Mode::takeover &&
       (has_lost_successor || majority_is_silent() || clock_.due(attempt_->deadline))) {
     attempt_.reset();
