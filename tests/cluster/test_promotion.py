@@ -423,6 +423,26 @@ def test_a_home_that_had_switched_off_its_append_only_file_waits_for_a_remote_co
         keeps_newer_remote_copy(cluster, home, remote)
 
 
+def test_a_home_that_restarts_empty_and_without_its_region_keeps_the_remote_copy():
+    with separated_pair_without_persistence() as (cluster, home, remote):
+        home.lose()
+        del home.config["swim.region"]
+        cluster.restore()
+        home.start()
+        wait_until(lambda: "so the shard stays down" in home.log(), "the home waits", LIMIT_S)
+        equal(remote.call("DBSIZE"), 1, "the keys of the remote replica")
+
+
+def test_the_status_names_the_wait_for_a_remote_copy_when_most_servers_are_cut_off():
+    with TwoRegions(1, 4, {"save": '""'}) as cluster:
+        home, remote, other, *others = cluster
+        cluster.assemble([home, remote], [other, *others]).wait_homes(cluster.east, cluster.west)
+        cluster.cut()
+        home.lose()
+        home.start()
+        wait_for_status(home, "cannot be reached and may be newer", f"{home.port} CLUSTER FAILOVER FORCE")
+
+
 def test_a_set_is_promoted_while_its_home_is_only_cut_off():
     with TwoRegions(2, 1, {"swim.replica-max-age-ms": 1000}).form_set() as data_set:
         east, west = data_set.east, data_set.west

@@ -3,15 +3,19 @@
 #include "base/joined.hpp"
 #include "base/mutation.hpp"
 #include "core/failover/eligibility.hpp"
+#include "core/failover/kinship.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
 
 namespace {
 
-// A snapshot may be of any age. An append-only file lacks only the last moments, unless the server had stopped writing to it.
+// A snapshot may be of any age. An append-only file lacks only the last moments, unless the server had stopped writing to it, or
+// is a replica that was down while its primary accepted writes.
 bool may_have_loaded_old_data(const LocalNode& local) {
-  return local.copy.is_as_loaded() && (loaded_term(local) == 0 || local.engine.report.loaded_abandoned_file);
+  if (!local.copy.is_as_loaded()) return false;
+  const bool has_missed_writes = !local.is_named() && supersedes(local.log.served(), local.copy.version());
+  return loaded_term(local) == 0 || local.engine.report.loaded_abandoned_file || has_missed_writes;
 }
 
 // The server has loaded less than the copy with which its shard was promoted. The former home still has the rest.
@@ -23,21 +27,29 @@ bool lacks_promoted_data(const LocalNode& local) {
   return local.engine.report.keys == 0 || !local.copy.version().known();
 }
 
+// A server that has failed to join this shard waits in a shard of its own, which names this one as its successor.
+bool comes_from_replaced_shard(const LocalNode& local, const contract::Member& member) {
+  return local.lineage.descends_from(local.shard(), member.shard) ||
+         successor_of(local, member.shard) == local.shard();
+}
+
 }  // namespace
 
 bool may_be_in_another_region(const LocalNode& local, const NodeId& node) {
-  return !local.settings.region.empty() && local.region_of(node) != local.settings.region;
+  // A server may have restarted without its region, but the shard's log still knows the home.
+  return local.settings.region.empty() ? local.is_remote(node)
+                                       : local.region_of(node) != local.settings.region;
 }
 
 std::vector<NodeId> awaited_remote_copies(const LocalNode& local,
                                           const std::function<bool(const NodeId&)>& is_silent) {
   std::vector<NodeId> awaited;
   if (!may_have_loaded_old_data(local) || !local.log.slots().owns_any()) return awaited;
-  auto holders = lacks_promoted_data(local) ? servers_of_ancestors(local) : std::vector<NodeId>{};
-  holders.insert(holders.end(), local.shard_members().begin(), local.shard_members().end());
-  for (const auto& node : holders) {
-    if (!may_be_in_another_region(local, node) || !is_silent(node)) continue;
-    const auto& member = *local.view.member(node);
+  const bool needs_former_home = lacks_promoted_data(local);
+  for (const auto& [node, member] : local.view.members()) {
+    const bool may_have_copy =
+        member.shard == local.shard() || (needs_former_home && comes_from_replaced_shard(local, member));
+    if (!may_have_copy || !may_be_in_another_region(local, node) || !is_silent(node)) continue;
     const bool has_lost_its_disk = member.health != contract::Health::ok && replacement_of(local, member);
     if (!has_lost_its_disk && VSWIM_RULE(region_restart_snapshot)) awaited.push_back(node);
   }
@@ -46,8 +58,7 @@ std::vector<NodeId> awaited_remote_copies(const LocalNode& local,
 
 std::string remote_wait_warning(const LocalNode& local, const std::vector<NodeId>& awaited) {
   return "this server has restarted with a file of uncertain age or without data, so it waits for remote "
-         "replicas "
-         "that may have newer data: " +
+         "replicas that may have newer data: " +
          joined(awaited, ", ", [&](const NodeId& node) { return local.name_of(node); }) +
          ". To serve without their data, run CLUSTER FAILOVER FORCE on this server";
 }

@@ -144,8 +144,9 @@ RestartView Restart::view_of(const Asking& asking, const std::vector<NodeId>& pe
     if (is_silent(peer)) continue;
     view.answers.push_back(s_.responses.at(peer));
     const bool may_have_deletions = view.answers.back().has_copy && has.keys > 0;
-    view.remote_has_more |= may_be_in_another_region(local_, peer) &&
-                            (!is_known_empty(peer) || may_have_deletions) && !has_everything(local_);
+    const bool is_remote = local_.is_remote(peer) || may_be_in_another_region(local_, peer);
+    view.remote_has_more |=
+        is_remote && (!is_known_empty(peer) || may_have_deletions) && !has_everything(local_);
     // A replica that has promised to stand and has not by now is prevented from it. An empty primary waits for it all the same,
     // and every primary waits for one that has the confirmed writes.
     const auto promise = asking.promised.find(peer);

@@ -94,14 +94,20 @@ std::optional<Advice> advice_on_missing_copy(const Cluster& cluster, const Shard
                                      at(contact(cluster), "CLUSTER FORGET " + lost.id.hex()))};
 }
 
+bool awaits_remote_copy(const Node& node) {
+  return !node.is_remote && node.facts && node.facts->awaits_remote_copy;
+}
+
 // A home waits for a silent remote replica if it has restarted with a snapshot, or has already learned of a newer copy.
 std::optional<Advice> advice_on_silent_copy(const Cluster& cluster, const Shard& shard) {
   const auto silent =
       std::ranges::find_if(shard.nodes, [](const Node& node) { return node.is_remote && !node.facts; });
   const Node* survivor = best_survivor(shard, true);
+  const auto waiting = std::ranges::find_if(shard.nodes, awaits_remote_copy);
+  if (survivor != nullptr && survivor->is_remote && waiting != shard.nodes.end()) survivor = &*waiting;
   if (survivor == nullptr || !survivor->facts->awaits.empty()) return std::nullopt;
   // The copy may be in the shard that this one has replaced, or its region may be unknown since the restart.
-  if (silent == shard.nodes.end() && !survivor->facts->awaits_remote_copy) return std::nullopt;
+  if (silent == shard.nodes.end() && waiting == shard.nodes.end()) return std::nullopt;
   const auto region = silent == shard.nodes.end() ? "another region" : "region " + silent->region;
   return Advice{shard_name(cluster, shard) + " is down, and its copy in " + region +
                     " cannot be reached and may be newer",
@@ -123,7 +129,8 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
   const Node* restarted =
       shard.has_primary && shard.primary()->facts && !shard.primary()->is_remote ? shard.primary() : nullptr;
   if (restarted != nullptr ? has_as_much(*restarted) : std::ranges::any_of(shard.nodes, has_as_much))
-    return advice_on_silent_copy(cluster, shard);
+    return std::ranges::any_of(shard.nodes, awaits_remote_copy) ? advice_on_silent_copy(cluster, shard)
+                                                                : std::nullopt;
   return Advice{shard_name(cluster, shard) + " is down: its newest available copy is in region " +
                     copy->region + ", and a failover never leaves the home region " + shard.home +
                     " by itself",
@@ -257,6 +264,11 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
   if (!cluster.asked && finding.level == Level::down) return std::nullopt;
   if (finding.cause == Cause::cut_off) {
     for (const auto& shard : cluster.shards) {
+      const bool waits = !is_serving(shard) && std::ranges::any_of(shard.nodes, awaits_remote_copy) &&
+                         shard.word() != nullptr && shard.word()->majority;
+      if (auto advice = waits ? advice_on_silent_copy(cluster, shard) : std::nullopt) return advice;
+    }
+    for (const auto& shard : cluster.shards) {
       if (const auto advice = advice_on_lost_home(cluster, shard))
         return Advice{"this server is cut off from region " + shard.home, advice->remedy};
     }
@@ -266,8 +278,7 @@ std::optional<Advice> region_advice(const Cluster& cluster, const Finding& findi
   }
   const auto is_elsewhere = [&](const Shard& other) {
     return std::ranges::any_of(other.nodes, [&](const Node& node) {
-      return regions_differ(node.region, finding.shards.front()->home) ||
-             (node.facts && node.facts->awaits_remote_copy);
+      return regions_differ(node.region, finding.shards.front()->home) || awaits_remote_copy(node);
     });
   };
   if (finding.shards.empty() || finding.shards.front()->home.empty() ||
