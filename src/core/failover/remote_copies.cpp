@@ -15,7 +15,10 @@ namespace {
 bool may_have_loaded_old_data(const LocalNode& local) {
   if (!local.copy.is_as_loaded()) return false;
   const bool has_missed_writes = !local.is_named() && supersedes(local.log.served(), local.copy.version());
-  return loaded_term(local) == 0 || local.engine.report.loaded_abandoned_file || has_missed_writes;
+  // The file of a server that has just been promoted still belongs to the shard that it has replaced.
+  const bool has_known_age = loaded_term(local) != 0 || local.copy.version_in_ancestor().term != 0;
+  const auto& report = local.engine.report;
+  return !report.loaded_append_only || !has_known_age || report.loaded_abandoned_file || has_missed_writes;
 }
 
 // The server has loaded less than the copy with which its shard was promoted. The former home still has the rest.
