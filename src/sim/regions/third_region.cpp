@@ -106,12 +106,17 @@ void RegionsRun::promote_beside_newer_region(NodeIndex primary) {
 void RegionsRun::return_to_unknown_promotion(NodeIndex primary) {
   const Region first = region_of(primary), other = 1 - first;
   const auto [second, third] = split_off_third_region(primary);
+  auto primaries = sides_[first];
+  std::erase_if(primaries, [&](NodeIndex node) { return !cluster_.serves(node); });
   for (const auto node : sides_[first]) cluster_.crash(node);
   promote_with_force_if_needed(any_of(second), first);
   cluster_.run_for(seconds(25));
   for (const auto node : second) cluster_.crash(node);
   cluster_.split(sides_[first], third);
   for (const auto node : sides_[first]) cluster_.restart(node);
+  // The primaries have loaded snapshots, so they wait for their remote replicas until the operator forces them.
+  cluster_.run_for(seconds(8));
+  for (const auto node : primaries) cluster_.call(node, {"FAILOVER", "FORCE"});
   // If the remote replicas had become voters, the former home cannot serve, and has nothing to lose.
   const bool has_served =
       cluster_.wait_until([&] { return served_slots(sides_[first]) == core::slot_count; }, seconds(30));
