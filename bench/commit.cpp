@@ -207,6 +207,7 @@ class Core {
 
   void on_event(Instant now, const contract::Event& event) {
     std::visit(Overloaded{
+                   [&](const contract::Reset& reset) { node_->acknowledge(reset); },
                    [&](const contract::JoinReview& review) {
                      node_->submit(contract::JoinVerdict{review.ticket, true, {}});
                    },

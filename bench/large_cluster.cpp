@@ -192,6 +192,8 @@ class Process {
     auto& told = shared_.nodes[member.number];
     if (const auto* review = std::get_if<contract::JoinReview>(&event)) {
       submit(member, contract::JoinVerdict{review->ticket, true, {}});
+    } else if (const auto* reset = std::get_if<contract::Reset>(&event)) {
+      member.mailbox->acknowledge(*reset);
     } else if (const auto* done = std::get_if<contract::Completed>(&event)) {
       // Only a join fails here: the one that is asked takes a few at a time.
       if (done->outcome != contract::Outcome::ok && told.members < 2)

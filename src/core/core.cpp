@@ -163,6 +163,8 @@ void Core::on_wall_clock(Duration offset) {
 
 Output Core::take_output() { return state_->parts.out.take(); }
 
+std::vector<contract::Operation> Core::take_operations() { return state_->parts.out.take_operations(); }
+
 Instant Core::next_deadline() const { return std::min(state_->node.clock.next_wake(), state_->next_tick); }
 
 const shared::Document& Core::shared_document() const { return state_->parts.shared.store.document(); }

@@ -202,6 +202,7 @@ class Core {
   bool postpones_end() const;
   void cancel_graceful_end(Instant now);  // the server did not end after all: serve, or follow, again
   Output take_output();
+  std::vector<contract::Operation> take_operations();  // The rest of the output keeps waiting.
 
   const RoutingTable& routing() const;
   // Who this node is by its state file: told to whom asks (MYID, MYSHARDID) before the provider's first

@@ -285,6 +285,10 @@ void Host::feed_core(Instant now) {
     report_engine(now);
   for (const auto& answer : answers) core_.on_response(now, answer);
   for (const contract::Event& event : events) {
+    if (const auto* reset = std::get_if<contract::Reset>(&event)) {
+      for (contract::Operation& operation : core_.take_operations()) node_->submit(std::move(operation));
+      node_->acknowledge(*reset);
+    }
     if (security_.keyrings().on_event(event)) continue;
     publications_.hear(event);
     core_.on_event(now, event);

@@ -69,6 +69,7 @@ void tell(vswim_provider& p, const Settled& event) {
 void tell(vswim_provider& p, const Reset& event) {
   const bool global = event.which == Namespace::global;
   ++(global ? p.eras.global : p.eras.shard);
+  p.node->acknowledge(event);
   if (p.callbacks.notify_reset == nullptr) return;
   vswim_reset reset{};
   reset.struct_bytes = sizeof reset;

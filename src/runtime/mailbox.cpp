@@ -70,7 +70,7 @@ bool Mailbox::submit(contract::Operation operation) {
                                                          std::nullopt}));
     } else if (!full || !std::holds_alternative<contract::SendToCore>(operation)) {  // those may be lost
       wake_node = wakes(operation) && !std::exchange(node_woken_, true);
-      operations_.push_back({std::move(operation), resets_taken_});
+      operations_.push_back({std::move(operation), resets_acknowledged_});
     }
   }
   if (wake_owner) wake_();
@@ -84,9 +84,13 @@ bool Mailbox::has_room_for(std::size_t operations) const {
 
 std::vector<contract::Event> Mailbox::drain_events() {
   const std::lock_guard lock(mutex_);
-  resets_taken_ = resets_posted_;
   owner_woken_ = false;
   return events_.take();
+}
+
+void Mailbox::acknowledge(const contract::Reset& reset) {
+  const std::lock_guard lock(mutex_);
+  ++resets_acknowledged_[index(reset.which)];
 }
 
 std::vector<contract::Event> Mailbox::take_events_if(bool (*wanted)(const contract::Event&)) {

@@ -22,7 +22,7 @@ namespace vswim::runtime {
 
 using InfoFields = std::vector<std::pair<std::string, std::string>>;
 
-// How many Resets of each namespace the owner had taken when it submitted: a write that was decided before a
+// How many Resets of each namespace the owner had acknowledged when it submitted: a write that was decided before a
 // Reset must not meet a revision of the new namespace that happens to look like the old one.
 using ResetCounts = std::array<std::uint64_t, 2>;  // indexed by contract::Namespace
 
@@ -45,6 +45,8 @@ class Mailbox {
   // Whether so many more operations leave half of the queue free.
   bool has_room_for(std::size_t operations) const;
   std::vector<contract::Event> drain_events();
+  // The owner has reached this event. Until then, its writes to that namespace are refused as stale.
+  void acknowledge(const contract::Reset& reset);
   std::vector<contract::Event> take_events_if(bool (*wanted)(const contract::Event&));
   std::vector<Note> drain_notes();
   std::optional<SeedLookup> seed_lookup() const;
@@ -73,7 +75,7 @@ class Mailbox {
   std::vector<SubmittedOperation> operations_;
   bool owner_woken_ = false, node_woken_ = false;  // since they last took what waits
   ResetCounts resets_posted_{};
-  ResetCounts resets_taken_{};
+  ResetCounts resets_acknowledged_{};
   NodeId node_;
   ShardId shard_;
   InfoFields info_;

@@ -65,6 +65,7 @@ void Node::submit(contract::Operation operation) {
 bool Node::has_room_for(std::size_t operations) const { return state_->mailbox.has_room_for(operations); }
 
 std::vector<contract::Event> Node::drain_events() { return state_->mailbox.drain_events(); }
+void Node::acknowledge(const contract::Reset& reset) { state_->mailbox.acknowledge(reset); }
 std::vector<contract::Event> Node::take_events_if(bool (*wanted)(const contract::Event&)) {
   return state_->mailbox.take_events_if(wanted);
 }

@@ -65,6 +65,8 @@ class Node {
   bool has_room_for(std::size_t operations) const;  // without crowding out those of Core
   // Everything that waits, in order. Never blocks.
   std::vector<contract::Event> drain_events();
+  // Call this for each Reset, after submitting the writes that earlier events caused. Those writes are refused as stale.
+  void acknowledge(const contract::Reset& reset);
   // The other events stay in the queue.
   std::vector<contract::Event> take_events_if(bool (*wanted)(const contract::Event&));
   std::vector<Note> drain_notes();

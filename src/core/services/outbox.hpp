@@ -12,6 +12,7 @@ namespace vswim::core {
 class Outbox {
  public:
   Output take() { return std::exchange(output_, {}); }
+  std::vector<contract::Operation> take_operations() { return std::exchange(output_.operations, {}); }
 
   void note(NoteLevel level, std::string text);
   void notice(std::string text) { note(NoteLevel::notice, std::move(text)); }

@@ -187,9 +187,21 @@ TEST_CASE("a write that was decided before a reset of its namespace is overtaken
   CHECK(mailbox.overtaken_by_reset(before[1]));
   CHECK_FALSE(mailbox.overtaken_by_reset(before[2]));
   CHECK(mailbox.overtaken_by_reset(mailbox.take_operations()[0]));
-  mailbox.drain_events();
+  mailbox.acknowledge(std::get<Reset>(mailbox.drain_events().front()));
   mailbox.submit(UpdateShardLog{{5}, {}});
   CHECK_FALSE(mailbox.overtaken_by_reset(mailbox.take_operations()[0]));
+}
+
+TEST_CASE("a write is stale if an event caused it that precedes a reset in the same batch") {
+  Mailbox mailbox(10, 10, [] {});
+  mailbox.post({GossipUpdated{}, Reset{Namespace::global, 1, {}, {}}}, {});
+  const auto events = mailbox.drain_events();
+  mailbox.submit(UpdateGossip{{1}, Scope::global, {}});
+  mailbox.acknowledge(std::get<Reset>(events.back()));
+  mailbox.submit(UpdateGossip{{2}, Scope::global, {}});
+  const auto writes = mailbox.take_operations();
+  CHECK(mailbox.overtaken_by_reset(writes[0]));
+  CHECK_FALSE(mailbox.overtaken_by_reset(writes[1]));
 }
 
 TEST_CASE("notes above the bound are counted, not kept") {
