@@ -310,6 +310,25 @@ TEST_CASE("the advice on a shard that a promotion has left out sends no command 
   CHECK(remedy().ends_with("-h 10.0.0.3 -p 6379 CLUSTER FORGET " + shard.nodes[0].id.hex()));
 }
 
+TEST_CASE("a silent remote replica is no reason to force a failover that does not wait for it") {
+  LostEast lost;
+  Shard& shard = lost.status.shards[0];
+  shard.nodes[0].is_remote = true;
+  lost.copy(0).version = {"history", 1, 100};
+  lost.copy(0).majority = true;
+  shard.nodes.resize(3, shard.nodes.at(0));
+  shard.nodes[1].facts.reset();
+  Node& home = shard.nodes[2];
+  home.region = "east";
+  home.is_remote = false;
+  const auto advice = [&] {
+    return region_advice(lost.status, {Level::down, Cause::failing_over, {&shard}, {}, {}});
+  };
+  CHECK_FALSE(advice());
+  home.facts->awaits_remote_copy = true;
+  CHECK(advice().value_or(Advice{}).remedy.ends_with("CLUSTER FAILOVER FORCE"));
+}
+
 TEST_CASE("a forgotten server does not state the cost of a takeover, because it does not advise one") {
   LostEast lost;
   const Finding no_quorum{Level::down, Cause::no_majority, {&lost.status.shards.front()}, {}, {}};
