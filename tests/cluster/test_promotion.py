@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import shutil
 import time
 
 import pytest
@@ -334,9 +335,17 @@ def test_a_home_that_has_resumed_empty_stops_when_it_finds_a_remote_copy():
         wait_until(lambda: home.call("CLUSTER", "FAILOVER", "FORCE"), "the home is forced")
         wait_until(lambda: home.call("GET", "key") is None, "the home serves without data", LIMIT_S)
         cluster.restore()
-        wait_for_status(home, "DOWN", f"{remote.port} CLUSTER FAILOVER FORCE")
-        wait_until(lambda: remote.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
-        equal(wait_until(lambda: remote.call("GET", "key"), "the remote copy is served", LIMIT_S), "value", "the key")
+        continue_with_remote_copy(home, remote, "value")
+
+
+def has_saved_the_promotion(server):
+    return b"takeover:" in (server.folder / "nodes.conf.swim").read_bytes()
+
+
+def continue_with_remote_copy(restarted, remote, value):
+    wait_for_status(restarted, "DOWN", f"{remote.port} CLUSTER FAILOVER FORCE")
+    wait_until(lambda: remote.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
+    equal(wait_until(lambda: remote.call("GET", "key"), "the remote copy is served", LIMIT_S), value, "the key")
 
 
 def test_the_status_says_how_to_continue_if_a_successor_restarts_before_it_has_served():
@@ -349,19 +358,17 @@ def test_the_status_says_how_to_continue_if_a_successor_restarts_before_it_has_s
         cluster.cut()
         wait_until(lambda: home.call("SET", "key", "new"), "a write that does not cross the link")
         move(remote, *PROMOTE, "FORCE")
-        wait_until(lambda: "creates a new shard" in remote.log(), "the promotion has begun", LIMIT_S)
-        time.sleep(0.5)
+        wait_until(lambda: has_saved_the_promotion(remote), "the promotion is saved", LIMIT_S)
         remote.lose()
         cluster.restore()
         remote.start()
         wait_until(lambda: "a replica in another region has newer data" in remote.log(), "the successor waits", LIMIT_S)
-        wait_for_status(remote, "DOWN", f"{home.port} CLUSTER FAILOVER FORCE")
-        wait_until(lambda: home.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
-        equal(wait_until(lambda: home.call("GET", "key"), "the newer copy is served", LIMIT_S), "new", "the key")
+        continue_with_remote_copy(remote, home, "new")
 
 
 def test_one_takeover_is_enough_if_the_successor_is_lost_and_the_old_home_is_back():
-    with TwoRegions(1, 2, {"swim.lease-ttl-ms": 3000}).assemble() as cluster:
+    # The successor waits for one lease before it serves. That is longer than the other replica takes to save its gossip.
+    with TwoRegions(1, 2, {"swim.lease-ttl-ms": 10000}).assemble() as cluster:
         (home,), west = cluster.east, cluster.west
         cluster.wait_homes(cluster.east)
         wait_until(lambda: home.call("SET", "key", "value"), "a write")
@@ -369,10 +376,10 @@ def test_one_takeover_is_enough_if_the_successor_is_lost_and_the_old_home_is_bac
         cluster.cut()
         move(west[0], *PROMOTE, "FORCE")
         successor = wait_until(lambda: next((one for one in west if "creates a new shard" in one.log()), None), "the promotion")
-        time.sleep(0.5)
+        survivor = next(one for one in west if one is not successor)
+        wait_until(lambda: has_saved_the_promotion(survivor), "the other replica learns of the promotion", LIMIT_S)
         successor.lose()
         cluster.restore()
-        survivor = next(one for one in west if one is not successor)
         wait_until(lambda: "another shard in place of this one" in home.log(), "the old home learns of the successor", LIMIT_S)
         wait_for_status(survivor, "continue with a copy from before the takeover", "in sync")
         equal(survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK", "TAKEOVER")
@@ -384,9 +391,7 @@ def keeps_newer_remote_copy(cluster, restarted, remote):
     wait_for_status(restarted, "cannot be reached and may be newer", f"{restarted.port} CLUSTER FAILOVER FORCE")
     wait_until(lambda: "so it waits for remote replicas" in restarted.log(), "the timeout has passed", LIMIT_S)
     cluster.restore()
-    wait_for_status(restarted, "DOWN", f"{remote.port} CLUSTER FAILOVER FORCE")
-    wait_until(lambda: remote.call("CLUSTER", "FAILOVER", "FORCE"), "the remedy is accepted")
-    equal(wait_until(lambda: remote.call("GET", "key"), "the remote copy is served", LIMIT_S), "value", "the key")
+    continue_with_remote_copy(restarted, remote, "value")
 
 
 def test_a_promoted_server_that_restarts_with_an_older_snapshot_waits_for_the_former_home():
@@ -421,6 +426,26 @@ def test_a_home_that_had_switched_off_its_append_only_file_waits_for_a_remote_co
         home.lose()
         home.start()
         keeps_newer_remote_copy(cluster, home, remote)
+
+
+def test_a_replica_whose_append_only_file_has_missed_writes_waits_for_a_remote_copy():
+    with TwoRegions(3, 1, {"appendonly": "yes", "appendfsync": "always"}).assemble() as cluster:
+        (primary, *replicas), (remote,) = cluster.east, cluster.west
+        cluster.wait_homes(cluster.east)
+        wait_until(lambda: primary.call("SET", "older", "value"), "a write")
+        cluster.wait_replicated()
+        cluster.wait_on_disk()
+        for replica in replicas:
+            replica.kill()
+        wait_until(lambda: primary.call("SET", "key", "value"), "a write without the replicas at home")
+        wait_until(lambda: remote.call("DBSIZE") == 2, "the remote replica has the write")
+        cluster.cut()
+        primary.lose()
+        shutil.rmtree(primary.folder / "appendonlydir")
+        cluster.east.start()
+        wait_until(lambda: any("waits for remote replicas" in one.log() for one in replicas), "a replica waits", LIMIT_S)
+        cluster.restore()
+        continue_with_remote_copy(replicas[0], remote, "value")
 
 
 def test_a_home_that_restarts_empty_and_without_its_region_keeps_the_remote_copy():
