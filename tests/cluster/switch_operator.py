@@ -100,6 +100,7 @@ class Operator:
             "CLUSTER REPLICATE": lambda text, named: attempt(named[0], *text[text.index("CLUSTER"):].split()),
             "swim.min-sync-replicas 0": lambda _, named: [attempt(server, "CONFIG", "SET", "swim.min-sync-replicas", 0)
                                                           for server in named],
+            "wait until all is ready": self.accept_restarted_source,
             "with the module again": self.restart_with_module,
             "as they were": self.restart_as_before,
             "a replica without the module": self.restart_as_native_replica,
@@ -112,6 +113,12 @@ class Operator:
                 attempt(server, "CONFIG", "SET", *setting[1].split())
         for server in named:
             self.with_module(server)
+
+    def accept_restarted_source(self, *_):
+        """Redis 6.2 forgets its history even at a clean shutdown, so its follower cannot tell that from a crash."""
+        if "from an old dump" in self.told[-1] and any(server.version == "redis-6.2" for server in self.old_primaries):
+            for server in self.servers:
+                attempt(server, "SWIM.FOLLOW", "RESYNC")
 
     def restart_as_before(self, _, named):
         """If no server is named, the old primaries are meant."""

@@ -94,6 +94,25 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_from_the_dump_of_its
     equal(follower.call("DBSIZE"), 100, "the keys of the follower")
 
 
+@pytest.mark.parametrize("version, follower_restarts", [(None, False), (None, True), pytest.param("redis-6.2", False, marks=FROM_CONDA)])
+def test_a_follower_keeps_its_writes_when_the_source_crashes_and_loads_a_dump_with_all_keys(version, follower_restarts):
+    source, follower = plain_servers(2, version=version)
+    fill(source, "key")
+    source.call("SAVE")
+    migrate(follower)
+    wait_ready([follower])
+    equal(source.connect().pipeline([("SET", "key0", "new"), ("WAIT", 1, 0)]), ["OK", 1], "a replicated write")
+    source.kill()
+    if follower_restarts:
+        restart_with_module(follower)
+    source.start()
+    wait_for_log(follower, "or from an old dump")
+    source.kill()
+    check(command_takeover(follower, "FORCE").startswith("OK"), "the takeover is accepted")
+    wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
+    equal(follower.call("GET", "key0"), "new", "the write that the dump lacks")
+
+
 @pytest.mark.parametrize("source_restarts", [False, True], ids=["drained", "restarted"])
 def test_a_follower_with_an_append_only_file_tells_a_drained_source_from_a_restarted_one(source_restarts):
     source, follower = plain_servers(2, {"appendonly": "yes", "save": '""'})
@@ -127,6 +146,18 @@ def test_a_follower_keeps_its_keys_when_the_source_is_upgraded_to_a_redis_that_i
     wait_until(lambda: "runs Redis 7.4" in str(follow(follower)["missing"]), "the follower has seen the new release")
     follower.runs_longer_than(2, "it could have begun a sync")
     equal((follower.call("DBSIZE"), source.fields("INFO", "stats")["sync_full"]), (100, "0"), "its keys, and the full syncs")
+
+
+@pytest.mark.parametrize("redis", [pytest.param("redis-7.4", marks=FROM_CONDA)])
+def test_an_empty_follower_asks_for_no_dump_that_it_cannot_read(redis):
+    source, follower = servers = Cluster(2, config=PLAIN)
+    follower.config["swim.follow"] = list_of(servers)
+    source.version = redis
+    start_plain(source)
+    follower.start()
+    wait_until(lambda: "runs Redis 7.4" in str(follow(follower)["missing"]), "the follower has seen the release")
+    follower.runs_longer_than(3, "it could have begun a sync")
+    equal(source.fields("INFO", "stats")["sync_full"], "0", "the number of full syncs")
 
 
 def test_a_forced_takeover_chooses_the_append_only_file_of_the_old_primary():

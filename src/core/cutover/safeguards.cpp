@@ -34,11 +34,21 @@ std::uint64_t Safeguards::keys_to_compare(const source::Shard& shard) const {
   return keys;
 }
 
+// Nothing replaces a native primary that crashes during a migration, so it comes back with its last dump. A source that has only
+// failed over is followed, even if its new primary lacks some writes.
+bool Safeguards::may_have_loaded_old_dump(const source::Shard& shard) const {
+  if (following_.topology()->runs_module || shard.has_append_only_file || !VSWIM_RULE(cutover_old_dump))
+    return false;
+  if (s_.linked_run_id.empty()) return shard.continues(engine_.history);
+  return shard.primary == s_.linked_to && shard.run_id != s_.linked_run_id;
+}
+
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
 // even if its history gets a new id meanwhile. Or this shard has taken writes of its own.
 bool Safeguards::would_lose_data(const source::Shard& shard) const {
   return shard.answers && engine_.keys > 0 && !shard.includes(engine_.history, engine_.offset) &&
          ((keys_to_compare(shard) * 2 < engine_.keys && !was_running_at_last_write(shard)) ||
+          may_have_loaded_old_dump(shard) ||
           (!refused_history().empty() && VSWIM_RULE(cutover_refusal_lasts)) || has_served(local_));
 }
 
@@ -52,11 +62,11 @@ bool Safeguards::source_is_sound() {
   return refusal.empty();
 }
 
-// The server would lose its own copy in the attempt to load such a dump.
+// The server would lose its own copy in the attempt to load such a dump, and each attempt makes the source fork.
 // The dump of a native primary describes its open slot imports, and a server without cluster mode crashes when it loads these.
 bool Safeguards::sends_unloadable_dump() {
   const auto* shard = following_.followed_shard();
-  if (shard != nullptr && !why_source_is_unreadable(local_, *shard).empty() && engine_.keys > 0) return true;
+  if (shard != nullptr && !why_source_is_unreadable(local_, *shard).empty()) return true;
   if (shard == nullptr || !shard->is_migrating || following_.topology()->runs_module) return false;
   warn_once(shard->primary.text() + " is migrating slots: this server connects to it when that has ended");
   return true;
@@ -128,8 +138,8 @@ std::string Safeguards::why_source_is_refused() const {
     return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +
            " of its append-only file. If that primary has the current data, run SWIM.FOLLOW RESYNC at the "
            "follower. Only if it has lost its data, stop it and run SWIM.FOLLOW TAKEOVER FORCE";
-  return shard->primary.text() + " may have restarted without its data: it has " + theirs +
-         " keys, and its follower keeps the " + own +
+  return shard->primary.text() + " may have restarted without its data, or from an old dump: it has " +
+         theirs + " keys, and its follower keeps the " + own +
          " that it has. To keep them, stop that server and run SWIM.FOLLOW TAKEOVER FORCE; to discard them, "
          "run SWIM.FOLLOW RESYNC at the follower";
 }
@@ -143,6 +153,11 @@ bool Safeguards::may_connect_to_source() {
     s_.linked_at = now_;
     s_.accepts_source = false;
     s_.refused_history.clear();
+    if (const auto* shard = following_.followed_shard();
+        shard != nullptr && shard->history == engine_.history) {
+      s_.linked_to = shard->primary;
+      s_.linked_run_id = shard->run_id;
+    }
   }
   // A cutover has to catch up with a source that may already have given up its slots, and cannot be examined then.
   const bool takes_over = (!machine_.is_idle() || cutover_record(local_) != nullptr) && !s_.is_detached;

@@ -107,6 +107,8 @@ void add_primary_info(Shard& shard, std::string_view info) {
   shard.offset = info_number(info, "master_repl_offset");
   shard.former_end = info_number(info, "second_repl_offset");
   shard.uptime_s = info_number(info, "uptime_in_seconds");
+  shard.run_id = info_value(info, "run_id");
+  shard.has_append_only_file = info_value(info, "aof_enabled") == "1";
   shard.keys = key_count(info);
   shard.unsupported_redis = unsupported_redis_version(info);
   shard.valkey_version = info_value(info, "valkey_version");

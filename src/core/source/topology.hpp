@@ -26,6 +26,8 @@ struct Shard {
   std::vector<ServerAddress> replicas;  // that are connected, with or without the module
   std::string unsupported_redis;        // its version, if Valkey does not know all of its commands and dumps
   std::string valkey_version;
+  std::string run_id;  // It changes when the primary restarts.
+  bool has_append_only_file = false;
   bool is_migrating = false;  // An atomic slot migration is under way.
 
   bool continues(std::string_view other) const {

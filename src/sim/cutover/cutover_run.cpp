@@ -247,19 +247,25 @@ class CutoverRun {
     let_source_return();
   }
 
-  // The source restarts without its data, and its clients then write enough keys to make it look whole.
+  // The source restarts empty or from an old dump, and its clients then write enough keys to make it look whole.
   void take_over_from_emptied_source() {
     CutoverClients::Values written_once;
     cluster_.run_for(seconds(3));
+    const bool has_dumps = rng_.chance(500'000);
+    std::map<std::string, std::optional<EngineImage>> dumps;
+    for (const auto& server : source_.servers()) {
+      if (has_dumps && server.engine) dumps[server.id] = server.engine->image();
+    }
     for (const auto& key : clients_.keys()) {
       source_.write(*source_.owner_of(core::key_slot(key)), "{" + key + "}once", "1");
       written_once["{" + key + "}once"] = 1;
     }
     cluster_.run_for(time_to_settle);
-    tell("restarts the source without its data");
+    tell(has_dumps ? "restarts the source from old dumps" : "restarts the source without its data");
     for (auto& server : source_.servers()) {
       source_.stop(server);
-      server.dump.reset();
+      server.dump = dumps[server.id];
+      server.has_append_only_file = false;
       if (server.announced.none()) continue;
       source_.start(server);
       server.serves_from = cluster_.now() + seconds(5);

@@ -71,6 +71,7 @@ void SourceCluster::stop(Server& server) {
 void SourceCluster::start(Server& server) {
   if (server.engine) return;
   server.engine = std::make_unique<Engine>(server.dump, world_->now(), Rng(rng_.next()));
+  ++server.runs;
   server.slots = server.announced;
   server.paused_until = {};
   server.serves_from = world_->now() + (is_standalone_ ? Duration{} : startup_delay);
@@ -196,7 +197,8 @@ std::string SourceCluster::info(const Server& server) const {
   const auto primary = std::ranges::find_if(
       servers_, [&](const Server& one) { return one.shard == server.shard && one.announced.any(); });
   return replication_info(*server.engine, world_->now()) + "master_host:" + primary->address.host +
-         "\nmaster_port:" + std::to_string(primary->address.port) + "\n";
+         "\nmaster_port:" + std::to_string(primary->address.port) + "\nrun_id:" + server.id +
+         std::to_string(server.runs) + "\naof_enabled:" + (server.has_append_only_file ? "1" : "0") + "\n";
 }
 
 std::string SourceCluster::nodes(const Server& self) const {

@@ -25,6 +25,8 @@ class SourceCluster {
     // The others list `announced`. They do not notice when the server deletes slots.
     core::SlotSet slots{}, announced{};
     WorldTime paused_until{}, serves_from{};
+    std::uint64_t runs = 0;
+    bool has_append_only_file = true;
     bool is_closed = false;
     bool lacks_replicas = false;  // for min-replicas-to-write
 
