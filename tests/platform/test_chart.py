@@ -124,6 +124,20 @@ def test_no_secret_is_ever_replaced(pods):
     equal(secrets(), after, "the Secrets after a rollback")
 
 
+def test_the_password_for_the_metrics_is_changed_as_the_manual_says(pods):
+    pods.install({"mode": "set"})
+    pods.wait_whole(1, 2)
+    old, new = pods.secret("password-metrics"), "7" * 64
+    for pod in pods.identities():
+        equal(pods.call(pod, f"ACL SETUSER metrics '>{new}'"), "OK", f"the new password at {pod}")
+    pods.kubectl(f"patch secret valkey-secret -p {shlex.quote(json.dumps({'stringData': {'password-metrics': new}}))}")
+    for workload in ("deployment/valkey-metrics", "statefulset/valkey"):
+        pods.kubectl(f"rollout restart {workload}")
+        pods.kubectl(f"rollout status {workload}")
+        pods.wait_for_metrics(pods.metrics_host, 3)
+    check("WRONGPASS" in pods.call("valkey-0", f"AUTH metrics {old}"), "the old password is refused")
+
+
 def pods_by_shard(pods):
     """The shard of the pod that a rollout replaces first is the last one."""
     shards = [shard for shard in pods.status()["shards"] if shard["slot_count"]]
