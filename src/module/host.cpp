@@ -284,16 +284,7 @@ void Host::feed_core(Instant now) {
   if ((report_wanted_ || reported_.has_unsynced_imports || fresh || !answers.empty()) && actions_.empty())
     report_engine(now);
   for (const auto& answer : answers) core_.on_response(now, answer);
-  for (const contract::Event& event : events) {
-    if (const auto* reset = std::get_if<contract::Reset>(&event)) {
-      for (contract::Operation& operation : core_.take_operations()) node_->submit(std::move(operation));
-      node_->acknowledge(*reset);
-    }
-    if (security_.keyrings().on_event(event)) continue;
-    publications_.hear(event);
-    core_.on_event(now, event);
-    guest_cluster_.on_event(event);
-  }
+  for (const contract::Event& event : events) deliver(now, event);
   if (auto write = security_.keyrings().next_write(now)) node_->submit(std::move(*write));
   for (const Note& note : node_->drain_notes()) log_.write(note);
   core_.on_turn(now);

@@ -158,6 +158,7 @@ class Host {
   void give_vote_away();
   void tend_sidecar(Instant now);
   void feed_core(Instant now);
+  void deliver(Instant now, const contract::Event& event);
   void report_engine(Instant now);
   void pump();
   void perform(core::EngineAction& action);

@@ -1,4 +1,4 @@
-// What the server tells the host of itself: settings, writes, loads, roles, other modules and its end.
+// What the host is told: the events of the node thread, and the server's settings, writes, loads, roles, other modules and end.
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
@@ -221,6 +221,17 @@ void Host::give_vote_away() {
   const Instant limit = runtime::instant_now() + core::Core::graceful_end_limit;
   while (runtime::instant_now() < limit && std::ranges::none_of(node_->drain_events(), is_answer))
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
+}
+
+void Host::deliver(Instant now, const contract::Event& event) {
+  if (const auto* reset = std::get_if<contract::Reset>(&event)) {
+    for (contract::Operation& operation : core_.take_operations()) node_->submit(std::move(operation));
+    node_->acknowledge(*reset);
+  }
+  if (security_.keyrings().on_event(event)) return;
+  publications_.hear(event);
+  core_.on_event(now, event);
+  guest_cluster_.on_event(event);
 }
 
 void Host::tend_sidecar(Instant now) {

@@ -52,9 +52,9 @@ def bring_source_back(deployment: Deployment) -> Advice | None:
     return next_step(
         f"start the old primaries as they were, without the module{': ' if gone else '.'}{list_addresses(gone)}\n"
         "They need their data files, and get the module only after the takeover. Do not start one that has crashed and has no "
-        "append-only file, because it would serve its last dump. For such a primary, or one that is lost for good, run SWIM.FOLLOW "
-        "TAKEOVER FORCE at a follower, which continues with the newest copy that is left. If that primary is only cut off, both "
-        "take writes until the follower reaches it, and those of the old primary are lost.\n"
+        "append-only file, because it would serve its last dump. For such a primary, or one that is lost for good, run "
+        "SWIM.FOLLOW TAKEOVER FORCE at a follower, which continues with the newest copy that is left. If that primary is only "
+        "cut off, both take writes until the follower reaches it, and those of the old primary are lost.\n"
         "Do not do this if other servers have already taken over: name one of those, and add them to swim.follow here."
     )
 
