@@ -48,12 +48,11 @@ class Deployment:
 
         wait_until(whole, f"there are {shards} shards with {replicas} replicas each", LIMIT_S, 1)
 
-    def wait_for_sidecars(self):
-        def missing():
-            names = [node["name"] for node in self.nodes()]
-            return [name for name in names if "swim_sidecar:attached" not in self.machine.attempt(self.info_script(name)).stdout]
+    def wait_for_sidecars(self, state="attached"):
+        def all_agree():
+            return all(f"swim_sidecar:{state}" in self.machine.attempt(self.info_script(node["name"])).stdout for node in self.nodes())
 
-        wait_until(lambda: not missing(), "every server has its sidecar", LIMIT_S, 1)
+        wait_until(all_agree, f"every server reports swim_sidecar:{state}", LIMIT_S, 1)
 
     def kill_primary_beside_its_sidecar(self):
         """The sidecar must see the death, and then attach to the next server."""

@@ -33,7 +33,7 @@ def test_the_keeper_in_its_own_unit(machine):
                 units.kill_primary_beside_its_sidecar()
                 units.wait_whole(3, 1)
                 writers.survive("a killed unit")
-                machine.run("systemctl restart valkey-swim-keeper")
+                units.restart_sidecar()
 
 
 def test_reconfig_script(machine):

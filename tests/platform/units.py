@@ -40,6 +40,12 @@ class Units(Deployment):
     def start_sidecar(self):
         self.machine.run("systemctl daemon-reload; systemctl enable --now valkey-swim-keeper")
 
+    def restart_sidecar(self):
+        """INFO shows a change with a delay. After an immediate restart, it could still describe the old sidecar."""
+        self.machine.run("systemctl stop valkey-swim-keeper")
+        self.wait_for_sidecars("no")
+        self.start_sidecar()
+
     def pid(self, port):
         return self.machine.run(f"systemctl show --value --property MainPID valkey-server@{port}")
 
