@@ -186,7 +186,7 @@ def test_force_says_what_may_be_missing():
         check("nothing has changed" in command_takeover(commander), "without FORCE")
         said = command_takeover(commander, "FORCE")
         say(said)
-        wanted = f"writes to slots 8192-16383 may be missing: those that {HOST}:{gate.port} acknowledged behind offset"
+        wanted = f"writes to slots 8192-16383 may be missing: those that {HOST}:{gate.port} acknowledged after offset"
         check(said.startswith(f"OK, but {wanted}") and "0-8191" not in said, said)
         check(wanted in str(follow(commander)["notes"]), "SWIM.FOLLOW says it, too")
         equal(missing_keys(cluster.addresses[2:], expected), [], "keys that are lost")

@@ -113,6 +113,39 @@ def test_a_follower_keeps_its_writes_when_the_source_crashes_and_loads_a_dump_wi
     equal(follower.call("GET", "key0"), "new", "the write that the dump lacks")
 
 
+@pytest.mark.parametrize("follower_restarts", [False, True])
+@pytest.mark.parametrize("appendonly", ["no", "yes"])
+def test_a_follower_does_not_return_to_a_primary_that_was_replaced(appendonly, follower_restarts):
+    old, follower, successor = plain_servers(3, {"appendonly": appendonly})
+    fill(old, "key")
+    old.call("SAVE")
+    migrate(follower)
+    old.kill()
+    successor.call("REPLICAOF", "NO", "ONE")
+    successor.call("SET", "key0", "new")
+    wait_until(lambda: follows(follower, successor) and follower.call("GET", "key0") == "new", "the successor is followed")
+    wait_ready([follower])
+    if follower_restarts:
+        wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "it can shut down")
+        end(follower)
+    successor.kill()
+    old.start()
+    if follower_restarts:
+        follower.start()
+    wait_for_log(follower, "SWIM.FOLLOW RESYNC")
+    old.kill()
+    check(command_takeover(follower, "FORCE").startswith("OK"), "the takeover is accepted")
+    wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
+    equal(follower.call("GET", "key0"), "new", "the write that the replaced primary lacks")
+
+
+def test_the_tool_names_the_replicas_that_a_forced_takeover_would_ignore():
+    source, follower, replica = plain_servers(3)
+    migrate(follower)
+    source.kill()
+    switch(follower, f"restart them with the module first: {replica.host}:{replica.port}", 1)
+
+
 @pytest.mark.parametrize("source_restarts", [False, True], ids=["drained", "restarted"])
 def test_a_follower_with_an_append_only_file_tells_a_drained_source_from_a_restarted_one(source_restarts):
     source, follower = plain_servers(2, {"appendonly": "yes", "save": '""'})

@@ -34,13 +34,22 @@ std::uint64_t Safeguards::keys_to_compare(const source::Shard& shard) const {
   return keys;
 }
 
-// Nothing replaces a native primary that crashes during a migration, so it comes back with its last dump. A source that has only
-// failed over is followed, even if its new primary lacks some writes.
-bool Safeguards::may_have_loaded_old_dump(const source::Shard& shard) const {
-  if (following_.topology()->runs_module || shard.has_append_only_file || !VSWIM_RULE(cutover_old_dump))
-    return false;
-  if (s_.linked_run_id.empty()) return shard.continues(engine_.history);
-  return shard.primary == s_.linked_to && shard.run_id != s_.linked_run_id;
+bool Safeguards::is_another_primary(const source::Shard& shard) const {
+  if (!s_.linked_run_id.empty()) return shard.primary != s_.linked_to;
+  const auto* record = source_record(local_);
+  return record != nullptr && record->followed && shard.primary != record->followed->primary;
+}
+
+// A native primary that crashes during a migration comes back with its last dump, and serves even if a replica has replaced it.
+// The successor in a failover is followed although it may lack some writes, because it continues this server's history.
+bool Safeguards::may_be_outdated(const source::Shard& shard) const {
+  if (following_.topology()->runs_module || !VSWIM_RULE(cutover_old_dump)) return false;
+  if (is_another_primary(shard)) {
+    if (engine_.loaded_append_only && copy_.is_as_loaded()) return !was_running_at_last_write(shard);
+    return !shard.continues(engine_.history) && shard.offset < engine_.offset;
+  }
+  if (shard.has_append_only_file) return false;
+  return s_.linked_run_id.empty() ? shard.continues(engine_.history) : shard.run_id != s_.linked_run_id;
 }
 
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
@@ -48,8 +57,8 @@ bool Safeguards::may_have_loaded_old_dump(const source::Shard& shard) const {
 bool Safeguards::would_lose_data(const source::Shard& shard) const {
   return shard.answers && engine_.keys > 0 && !shard.includes(engine_.history, engine_.offset) &&
          ((keys_to_compare(shard) * 2 < engine_.keys && !was_running_at_last_write(shard)) ||
-          may_have_loaded_old_dump(shard) ||
-          (!refused_history().empty() && VSWIM_RULE(cutover_refusal_lasts)) || has_served(local_));
+          may_be_outdated(shard) || (!refused_history().empty() && VSWIM_RULE(cutover_refusal_lasts)) ||
+          has_served(local_));
 }
 
 bool Safeguards::source_is_sound() {

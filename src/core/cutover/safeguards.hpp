@@ -28,7 +28,8 @@ class Safeguards : Component {
   void warn_once(const std::string& text);
   bool was_running_at_last_write(const source::Shard& shard) const;
   std::uint64_t keys_to_compare(const source::Shard& shard) const;
-  bool may_have_loaded_old_dump(const source::Shard& shard) const;
+  bool is_another_primary(const source::Shard& shard) const;
+  bool may_be_outdated(const source::Shard& shard) const;
   bool would_lose_data(const source::Shard& shard) const;
   bool source_is_sound();
   bool sends_unloadable_dump();

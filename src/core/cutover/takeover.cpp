@@ -42,7 +42,7 @@ contract::Batch claim_of(const LocalNode& local, SlotSet slots) {
 std::string Takeover::loss_text() const {
   const auto& [primary, slots] = machine_.record().source;
   auto text = "writes to slots " + slots_text(slots) + " may be missing: those that " + primary.text() +
-              " acknowledged behind offset " + std::to_string(engine_.offset);
+              " acknowledged after offset " + std::to_string(engine_.offset);
   if (const auto age = uses_.following.lag(now_)) {
     text += ", within the last " + std::to_string(age->ms()) + " ms";
   } else if (!copy_.is_current()) {

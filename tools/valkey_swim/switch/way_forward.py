@@ -49,12 +49,15 @@ def bring_source_back(deployment: Deployment) -> Advice | None:
     gone = [server for server in deployment.of_kind(Kind.FOLLOWER, Kind.SILENT) if server.aliases & sources]
     if not gone and (sources or deployment.of_kind(Kind.NATIVE_PRIMARY)):
         return None
+    replicas = list_addresses(deployment.of_kind(Kind.NATIVE_REPLICA))
+    preparation = f"FORCE ignores these replicas, so restart them with the module first: {replicas}\n" if replicas else ""
     return next_step(
         f"start the old primaries as they were, without the module{': ' if gone else '.'}{list_addresses(gone)}\n"
-        "They need their data files, and get the module only after the takeover. Do not start one that has crashed and has no "
-        "append-only file, because it would serve its last dump. For such a primary, or one that is lost for good, run "
-        "SWIM.FOLLOW TAKEOVER FORCE at a follower, which continues with the newest copy that is left. If that primary is only "
-        "cut off, both take writes until the follower reaches it, and those of the old primary are lost.\n"
+        "They need their data files, and get the module only after the takeover. Do not start one that has neither an "
+        "append-only file nor a dump from its shutdown, because it would serve old data. For such a primary, or one that is "
+        "lost for good, run SWIM.FOLLOW TAKEOVER FORCE at a follower, which continues with the newest copy of any follower. "
+        "If that primary is only cut off, both take writes until the follower reaches it, and those of the old primary are "
+        f"lost.\n{preparation}"
         "Do not do this if other servers have already taken over: name one of those, and add them to swim.follow here."
     )
 
