@@ -44,8 +44,10 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
                           "If the old shard is still serving elsewhere (split brain), the writes accepted "
                           "here are dropped when the two sides reconnect");
   // Replication may have stopped long before the lease ended.
-  const auto since_ms =
-      local_.unix_ms(std::min({now_, uses_.kinship.leaseless_since(), local_.engine.lag.behind_since()}));
+  const Instant last_received =
+      local_.is_replica_role() ? std::max(local_.started, local_.engine.offset_changed_at) : now_;
+  const auto since_ms = local_.unix_ms(
+      std::min({last_received, uses_.kinship.leaseless_since(), local_.engine.lag.behind_since()}));
   const bool was_primary = view_.primary_of(old) == local_.self();
   const auto ordered_ms = promotion ? promotion->unix_ms : static_cast<std::uint64_t>(local_.unix_ms(now_));
   // The keys that have arrived in a migration key by key exist nowhere else.
