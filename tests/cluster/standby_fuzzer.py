@@ -201,6 +201,7 @@ class Run:
     def lose_majority(self):
         """A primary of the promoted cluster goes on alone, and still has to fence the old cluster afterwards."""
         primaries = happens(lambda: list(filter(is_primary, self.serving)), STEP_LIMIT_S)
+        check(primaries, "the promoted cluster has no primary")
         survivor = self.rng.choice(primaries)
         others = [server for server in self.serving if server is not survivor]
         for server in others:

@@ -100,7 +100,7 @@ class Operator:
             "CLUSTER REPLICATE": lambda text, named: attempt(named[0], *text[text.index("CLUSTER"):].split()),
             "swim.min-sync-replicas 0": lambda _, named: [attempt(server, "CONFIG", "SET", "swim.min-sync-replicas", 0)
                                                           for server in named],
-            "wait until all is ready": self.accept_restarted_source,
+            "This stands in the way": self.accept_restarted_source,
             "with the module again": self.restart_with_module,
             "as they were": self.restart_as_before,
             "a replica without the module": self.restart_as_native_replica,
@@ -115,8 +115,11 @@ class Operator:
             self.with_module(server)
 
     def accept_restarted_source(self, *_):
-        """Redis 6.2 forgets its history even at a clean shutdown, so its follower cannot tell that from a crash."""
-        if "from an old dump" in self.told[-1] and any(server.version == "redis-6.2" for server in self.old_primaries):
+        """A follower cannot tell a clean restart from a crash if the source forgets its history, as Redis 6.2 always does.
+        Any source with an append-only file does so too, which matters only if the follower has also missed a failover."""
+        has_failed_over = any("mistake: failover" in event for event in self.events)
+        is_redis_6 = any(server.version == "redis-6.2" for server in self.old_primaries)
+        if "SWIM.FOLLOW RESYNC" in self.told[-1] and (is_redis_6 or has_failed_over):
             for server in self.servers:
                 attempt(server, "SWIM.FOLLOW", "RESYNC")
 
