@@ -94,7 +94,9 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_from_the_dump_of_its
     equal(follower.call("DBSIZE"), 100, "the keys of the follower")
 
 
-@pytest.mark.parametrize("version, follower_restarts", [(None, False), (None, True), pytest.param("redis-6.2", False, marks=FROM_CONDA)])
+@pytest.mark.parametrize(
+    "version, follower_restarts", [(None, False), (None, True), pytest.param("redis-6.2", False, marks=FROM_CONDA)]
+)
 def test_a_follower_keeps_its_writes_when_the_source_crashes_and_loads_a_dump_with_all_keys(version, follower_restarts):
     source, follower = plain_servers(2, version=version)
     fill(source, "key")

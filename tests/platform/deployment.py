@@ -50,7 +50,8 @@ class Deployment:
 
     def wait_for_sidecars(self, state="attached"):
         def all_agree():
-            return all(f"swim_sidecar:{state}" in self.machine.attempt(self.info_script(node["name"])).stdout for node in self.nodes())
+            reports = (self.machine.attempt(self.info_script(node["name"])).stdout for node in self.nodes())
+            return all(f"swim_sidecar:{state}" in report for report in reports)
 
         wait_until(all_agree, f"every server reports swim_sidecar:{state}", LIMIT_S, 1)
 
