@@ -32,9 +32,9 @@ Conditions:
   - Each shard has a replica. A new server with the same configuration follows the shard that has the fewest followers.
 
 If a server dies during the takeover, either nothing has changed, or the takeover finishes by itself.
-  - If an old primary dies while SWIM.FOLLOW is waiting for it, and it has an append-only file, start it again unchanged.
-    Otherwise SWIM.FOLLOW TAKEOVER FORCE continues with the data of its replica, and says what may be missing. After FORCE, never
-    start it unchanged.
+  - If an old primary dies while SWIM.FOLLOW is waiting for it, and it has an append-only file or has saved a dump at its
+    shutdown, start it again unchanged. Otherwise SWIM.FOLLOW TAKEOVER FORCE continues with the data of its replica, and says
+    what may be missing. After FORCE, never start it unchanged.
   - If a follower dies, start it again. Until then its primary may keep writes paused; CLIENT UNPAUSE resumes them. If that
     primary had already stopped serving, the follower had the only valid copy, and continues from its last dump.
 
@@ -65,7 +65,8 @@ def advise(deployment: Deployment, options: argparse.Namespace, program: str) ->
 def guide(options: argparse.Namespace, access: Access, program: str) -> Outcome:
     deployment = survey(options.servers, access)
     if not deployment.answering():
-        print("nobody answers: " + "; ".join(f"{server.address}: {server.problem}" for server in deployment.servers))
+        headline = "no server can be examined" if deployment.of_kind(Kind.REFUSING) else "nobody answers"
+        print(f"{headline}: " + "; ".join(f"{server.address}: {server.problem}" for server in deployment.servers))
         return Outcome.NO_ANSWER
     if options.nodes_conf:
         print(nodes_conf(options.nodes_conf, deployment))
