@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from harness import Cluster, check, equal, main, wait_until
+from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from sources import FROM_CONDA, PLAIN, migrate, plain_servers
 from test_follow import command_takeover, follow, follows, list_of, native_cluster, restart_with_module, switch, wait_ready
 
@@ -44,6 +44,17 @@ def source_and_follower():
     return source, follower
 
 
+def force_takeover(follower):
+    reply = command_takeover(follower, "FORCE")
+    check(reply.startswith("OK"), f"the takeover is accepted: {reply}")
+    wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
+
+
+def check_that_force_names(replica, follower):
+    reply = command_takeover(follower, "FORCE")
+    check(f"{replica.port} is a replica without this module" in reply, f"FORCE names {replica}: {reply}")
+
+
 def wait_for_log(server, text):
     wait_until(lambda: text in server.log(), f"{server} logs {text!r}")
 
@@ -60,8 +71,7 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_empty(choice):
     equal(follower.call("DBSIZE"), 200, "the keys of the follower")
     if choice == "keep":
         source.kill()
-        check(command_takeover(follower, "FORCE").startswith("OK"), "the takeover is accepted")
-        wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
+        force_takeover(follower)
         equal(follower.call("DBSIZE"), 201, "the keys of the new primary")
     else:
         equal(follower.call("SWIM.FOLLOW", "RESYNC"), "OK", "RESYNC")
@@ -110,8 +120,7 @@ def test_a_follower_keeps_its_writes_when_the_source_crashes_and_loads_a_dump_wi
     source.start()
     wait_for_log(follower, "or from an old dump")
     source.kill()
-    check(command_takeover(follower, "FORCE").startswith("OK"), "the takeover is accepted")
-    wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
+    force_takeover(follower)
     equal(follower.call("GET", "key0"), "new", "the write that the dump lacks")
 
 
@@ -130,22 +139,82 @@ def test_a_follower_does_not_return_to_a_primary_that_was_replaced(appendonly, f
     if follower_restarts:
         wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "it can shut down")
         end(follower)
+    offset = successor.replication()["master_repl_offset"]
     successor.kill()
-    old.start()
-    if follower_restarts:
-        follower.start()
+    if not follower_restarts:
+        follower.stop()
+    old.start().cli("--rdb", old.folder / "backup.rdb")  # The offset advances only after a first replica.
+    old.call("SET", "filler", "x" * 2 * int(offset))
+    follower.start() if follower_restarts else follower.cont()
     wait_for_log(follower, "SWIM.FOLLOW RESYNC")
     old.kill()
-    check(command_takeover(follower, "FORCE").startswith("OK"), "the takeover is accepted")
-    wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
+    force_takeover(follower)
     equal(follower.call("GET", "key0"), "new", "the write that the replaced primary lacks")
 
 
-def test_the_tool_names_the_replicas_that_a_forced_takeover_would_ignore():
-    source, follower, replica = plain_servers(3)
+def test_two_native_primaries_prevent_a_takeover():
+    source, follower, rival = plain_servers(3)
     migrate(follower)
+    rival.call("REPLICAOF", "NO", "ONE")
+    wait_until(lambda: "are both primaries" in str(follow(follower)["missing"]), "the follower has seen both")
+    check("are both primaries" in command_takeover(follower), "the takeover is refused")
+    end(rival)
+    wait_ready([follower])
+
+
+@pytest.mark.parametrize("choice", ["keep", "discard"])
+def test_a_forced_takeover_names_a_native_replica_with_newer_data(choice):
+    source, follower, replica = plain_servers(3)
+    fill(source, "key")
+    migrate(follower)
+    wait_until(lambda: "not yet recorded" not in str(follow(follower)) and follower.call("DBSIZE") == 100, "it has a copy")
+    end(follower)
+    equal(source.connect().pipeline([("SET", "key0", "new"), ("WAIT", 1, 0)]), ["OK", 1], "a replicated write")
     source.kill()
-    switch(follower, f"restart them with the module first: {replica.host}:{replica.port}", 1)
+    follower.start()
+    check_that_force_names(replica, follower)
+    if choice == "keep":
+        replica.call("REPLICAOF", "NO", "ONE")
+        wait_ready([follower])
+        equal(command_takeover(follower), "OK", "the takeover")
+    else:
+        end(replica)
+        force_takeover(follower)
+    equal(follower.call("GET", "key0"), "new" if choice == "keep" else "value", "the last write")
+
+
+def lose_primary_without_follower():
+    """Returns the cluster, the lost primary, and its replica, which is the only one without the module."""
+    cluster = native_cluster(pairs=[(3, 0), (4, 1), (5, 2)])
+    cluster.keys = load_keys(cluster.addresses, 300)
+    cluster.wait_replicated()
+    for server in cluster:
+        server.call("CONFIG", "SET", "cluster-node-timeout", 86_400_000)
+    for server in cluster[3:5]:
+        migrate(server)
+    wait_until(lambda: cluster[3].cluster_info()["cluster_known_nodes"] == "2", "the followers have met")
+    cluster[2].kill()
+    return cluster, cluster[2], cluster[5]
+
+
+def test_a_forced_takeover_changes_nothing_while_only_a_native_replica_has_a_shard():
+    cluster, lost, replica = lose_primary_without_follower()
+    check_that_force_names(replica, cluster[3])
+    replica.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    lost.native = False
+    wait_ready([lost.start()])
+    equal(command_takeover(lost), "OK", "the takeover")
+    equal(missing_keys([lost.address], cluster.keys), [], "keys that are lost")
+
+
+def test_a_replica_that_was_down_during_a_forced_takeover_takes_over_later():
+    cluster, _, replica = lose_primary_without_follower()
+    end(replica)
+    check("only some slots" in command_takeover(cluster[3], "FORCE"), "the other shards are taken over")
+    replica.native = False
+    replica.start()
+    wait_until(lambda: command_takeover(cluster[3], "FORCE").startswith("OK"), "the last shard is taken over")
+    equal(missing_keys([replica.address], cluster.keys), [], "keys that are lost")
 
 
 @pytest.mark.parametrize("source_restarts", [False, True], ids=["drained", "restarted"])

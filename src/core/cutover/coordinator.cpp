@@ -25,24 +25,23 @@ std::string shortfall_text(const Successors& successors, const Reports& reports)
     if (!report.error.empty() && !successors.shards.contains(node))
       return text + "Note that " + report.error + ". Then repeat this command";
   }
-  const auto has_unplaced_keys = [](const auto& entry) {
-    return entry.second.primary.empty() && !entry.second.follower && entry.second.key_count > 0;
+  const auto has_unplaced_keys = [&](const auto& entry) {
+    return entry.second.primary.empty() && (entry.second.with_keys & successors.without_copy).any();
   };
-  const bool serves_nothing = successors.without_copy.all();
-  if (serves_nothing && std::ranges::any_of(reports, has_unplaced_keys))
+  if (std::ranges::any_of(reports, has_unplaced_keys))
     return text +
            "Some servers have keys that they have not copied from this source. To serve those, make sure "
            "that the source stays down, run SWIM.FOLLOW END at every server, and give each shard its "
            "former slots with CLUSTER ADDSLOTSRANGE";
   return text + "Start their follower and repeat this command, or go on without their data: " +
-         (serves_nothing ? "remove swim.follow, restart the servers and create a new cluster"
-                         : "assign them with CLUSTER ADDSLOTSRANGE");
+         (successors.without_copy.all() ? "remove swim.follow, restart the servers and create a new cluster"
+                                        : "assign them with CLUSTER ADDSLOTSRANGE");
 }
 
 }  // namespace
 
 Coordinator::Coordinator(std::uint64_t id, bool force, Instant now)
-    : id_(id), force_(force), search_deadline_(now + search_timeout), phase_(Polling{now + poll_timeout}) {}
+    : id_(id), force_(force), began_at_(now), phase_(Polling{now + poll_timeout}) {}
 
 Coordinator::Output Coordinator::step(const Input& input) {
   Output out;
@@ -79,6 +78,18 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
   }
   if (const auto obstacle = force_ ? "" : in.find_obstacle(phase.reports); !obstacle.empty())
     return Outcome{"ERR not ready, nothing has changed: " + obstacle, {}};
+  const bool may_search = force_ && in.now < began_at_ + search_timeout;
+  if (may_search && in.may_miss_orphans) return Waiting{in.now + poll_interval};
+  if (const auto* native =
+          force_ ? native_replica_with_newer_copy(in.orphaned_replicas, phase.reports) : nullptr)
+    return Outcome{"ERR nothing has changed: " + native->address.text() +
+                       " is a replica without this module, and its " + std::to_string(native->keys) +
+                       " keys may include writes that no server here has. To keep them, run CLUSTER FAILOVER "
+                       "TAKEOVER there, "
+                       "or REPLICAOF NO ONE without cluster mode, and migrate from that new primary. To "
+                       "discard them, stop "
+                       "that server and repeat this command",
+                   {}};
   if (const auto newer = replica_with_newer_copy(phase.reports))
     return Outcome{"ERR nothing has changed: " + in.name_of(*newer) +
                        " has a newer copy than the follower of its shard. Run CLUSTER FAILOVER TAKEOVER "
@@ -93,7 +104,7 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
                  choose_successors(phase.reports, in.source_shards, in.unserved, in.has_address),
                  {}};
   if (next.successors.without_copy.any()) {
-    if (force_ && in.now < search_deadline_) return Waiting{in.now + poll_timeout};
+    if (may_search) return Waiting{in.now + poll_timeout};
     next.shortfall = shortfall_text(next.successors, phase.reports);
   }
   if (next.successors.shards.empty()) return Outcome{"ERR nothing has changed: " + next.shortfall, {}};

@@ -32,6 +32,8 @@ class Coordinator {
         find_obstacle;  // It returns an empty text if a cutover would succeed.
     HasAddress has_address{};
     std::function<std::string(const NodeId&)> name_of = &NodeId::hex;
+    std::vector<source::NativeServer> orphaned_replicas{};
+    bool may_miss_orphans = false;  // The source has not been read since this cutover began.
   };
   struct Output {
     std::vector<std::pair<NodeId, Request>> requests;
@@ -47,6 +49,7 @@ class Coordinator {
   Output step(const Input& input);
   void on_report(const NodeId& from, const Report& report);
   std::uint64_t id() const { return id_; }
+  Instant began_at() const { return began_at_; }
   const Outcome* outcome() const {
     return std::get_if<Outcome>(&phase_);
   }  // It is null until the cutover has ended.
@@ -56,7 +59,7 @@ class Coordinator {
     Instant deadline;
     Reports reports{};
   };
-  // Some slots seem to have no copy, but the server that has it may be starting. The members are polled again afterwards.
+  // A better copy may turn up, on a server that is starting or at the source. The members are polled again afterwards.
   struct Waiting {
     Instant until;
   };
@@ -79,7 +82,7 @@ class Coordinator {
 
   std::uint64_t id_;
   bool force_;
-  Instant search_deadline_;  // After this, slots of which no member reports a copy are given up.
+  Instant began_at_;
   Phase phase_;
   Instant next_send_ = Instant::long_ago();
 };

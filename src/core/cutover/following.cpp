@@ -137,6 +137,21 @@ bool Following::source_is_this_cluster() const {
           std::ranges::any_of(source->shards, is_member));
 }
 
+std::vector<source::NativeServer> Following::orphaned_replicas() const {
+  auto servers = s_.monitor.native_servers();
+  const SlotSet unserved = unserved_slots(local_);
+  std::erase_if(servers, [&](const source::NativeServer& server) {
+    const auto takes_care_of_it = [&](const source::Shard& shard) {
+      const bool answers = shard.answers && !s_.monitor.has_lost_source();
+      return (answers && shard.includes(server.history, server.offset)) ||
+             (shard.primary == server.primary && (answers || (shard.slots & unserved).none()));
+    };
+    return !server.primary ||
+           (topology() != nullptr && std::ranges::any_of(topology()->shards, takes_care_of_it));
+  });
+  return servers;
+}
+
 std::optional<FollowedShard> Following::last_followed() const {
   if (const auto* shard = followed_shard()) return FollowedShard{shard->primary, shard->slots};
   const auto* record = source_record(local_);

@@ -39,6 +39,8 @@ class Following : Component {
   const source::Shard* followed_shard() const;  // the one whose data this server has, or null
   std::optional<FollowedShard> last_followed() const;  // from the topology, or else from the log
   bool source_is_this_cluster() const;
+  std::vector<source::NativeServer> orphaned_replicas()
+      const;  // without the module, of primaries that do not answer
 
   // ---- this server ----
   const Place& place() const { return s_.place; }

@@ -46,7 +46,9 @@ bool Safeguards::may_be_outdated(const source::Shard& shard) const {
   if (following_.topology()->runs_module || !VSWIM_RULE(cutover_old_dump)) return false;
   if (is_another_primary(shard)) {
     if (engine_.loaded_append_only && copy_.is_as_loaded()) return !was_running_at_last_write(shard);
-    return !shard.continues(engine_.history) && shard.offset < engine_.offset;
+    // A cluster demotes a replaced primary. A standalone one may write past this server's offset.
+    const bool is_standalone = following_.topology()->nodes.empty() && VSWIM_RULE(cutover_replaced_primary);
+    return !shard.continues(engine_.history) && (is_standalone || shard.offset < engine_.offset);
   }
   if (shard.has_append_only_file) return false;
   return s_.linked_run_id.empty() ? shard.continues(engine_.history) : shard.run_id != s_.linked_run_id;

@@ -76,6 +76,22 @@ void add_other_withheld_copies(const Reports& reports, Choices& choices) {
   }
 }
 
+// A replica that got the module only after the source was gone knows neither its primary nor the other shards.
+void add_unplaced_copies(const Reports& reports, const std::vector<FollowedShard>& source_shards,
+                         Choices& choices) {
+  for (const auto& shard : source_shards) {
+    if (choices.contains(shard.primary)) continue;
+    Entry best = nullptr;
+    for (const auto& entry : reports) {
+      const auto& report = entry.second;
+      const bool fits = primary_of(report, reports).empty() && report.with_keys.any() &&
+                        (report.with_keys & ~shard.slots).none();
+      if (fits && (best == nullptr || ranks_before(&entry, best))) best = &entry;
+    }
+    if (best != nullptr) choices.emplace(shard.primary, Choice{best, {}, {}});
+  }
+}
+
 // A primary that has answered a moment ago will say which slots it has.
 bool is_in_touch(const Report& report) { return report.is_linked && report.lag && *report.lag < seconds(1); }
 
@@ -90,6 +106,25 @@ std::optional<NodeId> replica_with_newer_copy(const Reports& reports) {
     if (follower.copy == CopyKind::none || supersedes(replica.version, follower.version)) return node;
   }
   return std::nullopt;
+}
+
+const source::NativeServer* native_replica_with_newer_copy(const std::vector<source::NativeServer>& replicas,
+                                                           const Reports& reports) {
+  const source::NativeServer* newest = nullptr;
+  for (const auto& replica : replicas) {
+    const auto position = source::stream_position(replica.history, replica.offset);
+    // A replica without the module has copied the source that a follower refuses.
+    const auto is_as_good = [&](const Reports::value_type& entry) {
+      const auto& report = entry.second;
+      return has_reached(report.version, position) ||
+             (report.copy == CopyKind::withheld && report.version.history != position.history &&
+              parse_address(report.primary) == replica.primary);
+    };
+    if (replica.keys == 0 || std::ranges::any_of(reports, is_as_good) || !VSWIM_RULE(cutover_native_copy))
+      continue;
+    if (newest == nullptr || replica.offset > newest->offset) newest = &replica;
+  }
+  return newest;
 }
 
 Successors choose_successors(const Reports& reports, const std::vector<FollowedShard>& source_shards,
@@ -110,6 +145,7 @@ Successors choose_successors(const Reports& reports, const std::vector<FollowedS
     if (const auto newer = old_primary_with_newer_file(choice.best->second, reports, has_address))
       choice.best = newer;
   }
+  add_unplaced_copies(reports, source_shards, choices);
   for (const auto& shard : source_shards) {
     if (const auto found = choices.find(shard.primary); found != choices.end())
       found->second.listed |= shard.slots;

@@ -8,6 +8,7 @@
 
 #include "base/ids.hpp"
 #include "core/cutover/messages.hpp"
+#include "core/source/topology.hpp"
 
 namespace vswim::core::cutover {
 
@@ -22,6 +23,9 @@ struct Successors {
 
 // Finds a replica whose follower has restarted with less than it, or has been emptied by a full sync that failed.
 std::optional<NodeId> replica_with_newer_copy(const Reports& reports);
+// Finds the most advanced of the source's own replicas that may have writes which no member has. It is null if there is none.
+const source::NativeServer* native_replica_with_newer_copy(const std::vector<source::NativeServer>& replicas,
+                                                           const Reports& reports);
 
 // Copies of the same shard are ranked as in a failover. The source may have moved slots after it last described itself, so a slot
 // goes to the follower that has its keys. `source_shards` is the newest topology that the coordinator has, and may be empty.

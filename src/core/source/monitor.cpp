@@ -72,8 +72,8 @@ std::vector<ServerRequest> Monitor::step(Instant now, const Settings& settings, 
       send(round.candidates.front(), describe_cluster);
       round.candidates.pop_front();
     } else if (round.stage == Stage::primaries) {
-      round.stage = Stage::replicas;
-      for (const auto& replica : round.unknown_replicas) send(replica, describe_server);
+      round.stage = Stage::others;
+      for (const auto& server : other_servers()) send(server, describe_server);
     } else {
       finish_round(now);
     }
@@ -88,7 +88,7 @@ bool Monitor::on_response(const ServerResponse& response) {
   switch (round_->stage) {
     case Stage::cluster: on_cluster(request.mapped(), response); break;
     case Stage::primaries: on_primary(request.mapped(), response); break;
-    case Stage::replicas: on_replica(request.mapped(), response); break;
+    case Stage::others: on_other_server(request.mapped(), response); break;
   }
   return true;
 }
@@ -127,6 +127,8 @@ void Monitor::finish_round(Instant now) {
   };
   source_is_gone_ = !topology_ && std::ranges::all_of(round_->settings.servers, is_empty_peer);
   std::erase_if(peers_, [&](const auto& peer) { return round_began_ > peer.second.seen_at + peer_lifetime; });
+  native_servers_ = std::move(round_->native_servers);
+  completed_round_began_ = round_began_;
   round_.reset();
   ++completed_rounds_;
   next_round_ = now + (topology_ ? round_interval : interval_without_topology);
@@ -142,6 +144,7 @@ void Monitor::on_cluster(const ServerAddress& server, const ServerResponse& resp
   }
   if (note_if_peer(server, response)) return;
   const auto info = reply_text(replies[info_reply]);
+  note_if_native(server, info);
   if (is_plain(replies[cluster_info_reply])) {
     if (!runs_module(info)) return on_standalone(server, info);
     return fail(
@@ -171,10 +174,10 @@ void Monitor::on_cluster(const ServerAddress& server, const ServerResponse& resp
 void Monitor::on_standalone(const ServerAddress& server, std::string_view info) {
   const auto run_id = info_value(info, "run_id");
   if (!round_->sought_run_id.empty() && run_id != round_->sought_run_id) return;
-  if (info_value(info, "role") != "master") {
-    const auto primary = parse_address(std::string(info_value(info, "master_host")) + ":" +
-                                       std::string(info_value(info, "master_port")));
-    if (primary && round_->tried_primaries.insert(*primary).second) round_->candidates.push_front(*primary);
+  const auto native = parse_native_server(server, info);
+  if (!native) return;
+  if (const auto& primary = native->primary) {
+    if (round_->tried_primaries.insert(*primary).second) round_->candidates.push_front(*primary);
     return;
   }
   if (begins_to_seek_listed_name(server, run_id)) return;
@@ -209,18 +212,56 @@ void Monitor::on_primary(const ServerAddress& server, const ServerResponse& resp
     if (response.replies.size() > 1) generation = std::max(generation, generation_in(response.replies[1]));
     shard.is_migrating = lists_open_migration(response.replies.back());
     round_->topology->sentinels = subscriber_count(response.replies.back());
-    for (const auto& replica : shard.replicas) {
-      const auto peer =
-          std::ranges::find_if(peers_, [&](const auto& one) { return one.second.address == replica; });
-      if (peer != peers_.end() && round_began_ < peer->second.seen_at + peer_lifetime / 2) continue;
-      if (round_->unknown_replicas.size() < most_servers) round_->unknown_replicas.insert(replica);
-    }
   }
 }
 
-void Monitor::on_replica(const ServerAddress& server, const ServerResponse& response) {
-  if (!response.is_complete(describe_server.size()) || note_if_peer(server, response)) return;
-  if (round_->topology->nodes.empty()) round_->topology->native_replicas.push_back(server);
+// A cluster lists the replicas of a primary that is down. A standalone primary knows neither its rivals nor its former replicas.
+std::set<ServerAddress> Monitor::other_servers() const {
+  const auto& topology = *round_->topology;
+  std::set<ServerAddress> servers;
+  const auto add = [&](const ServerAddress& server) {
+    const auto is_known_peer = [&](const auto& peer) {
+      return peer.second.address == server && round_began_ < peer.second.seen_at + peer_lifetime / 2;
+    };
+    if (std::ranges::none_of(peers_, is_known_peer) && servers.size() < most_servers) servers.insert(server);
+  };
+  for (const auto& shard : topology.shards) {
+    if (shard.answers) std::ranges::for_each(shard.replicas, add);
+  }
+  for (const auto& node : topology.nodes) {
+    const auto* shard = node.is_alive && !topology.runs_module ? topology.with_id(node.primary_id) : nullptr;
+    if (const auto address = parse_address(node.address); address && shard != nullptr && !shard->answers)
+      add(*address);
+  }
+  if (!topology.nodes.empty()) return servers;
+  // Each silent server delays the round by a timeout, so they take turns.
+  const auto& listed = round_->settings.servers;
+  for (std::size_t i = 0; i < listed.size(); ++i) {
+    const bool is_due = !silent_.contains(listed[i]) || completed_rounds_ % listed.size() == i;
+    if (is_due && topology.with_primary(listed[i]) == nullptr) add(listed[i]);
+  }
+  return servers;
+}
+
+void Monitor::on_other_server(const ServerAddress& server, const ServerResponse& response) {
+  silent_.erase(server);
+  if (!response.is_complete(describe_server.size())) {
+    if (!response.refused && std::ranges::count(round_->settings.servers, server) > 0) silent_.insert(server);
+    return;
+  }
+  if (note_if_peer(server, response)) return;
+  note_if_native(server, reply_text(response.replies[info_reply]));
+  auto& topology = *round_->topology;
+  if (topology.nodes.empty() && std::ranges::count(topology.shards.front().replicas, server) > 0)
+    topology.native_replicas.push_back(server);
+}
+
+// One server may be asked twice in a round, or under two names.
+void Monitor::note_if_native(const ServerAddress& server, std::string_view info) {
+  auto native = parse_native_server(server, info);
+  auto& known = round_->native_servers;
+  if (native && std::ranges::count(known, native->run_id, &NativeServer::run_id) == 0)
+    known.push_back(std::move(*native));
 }
 
 // Returns true for any server that runs the module and cannot be the source, even if it belongs to another standby.

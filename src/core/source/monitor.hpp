@@ -1,7 +1,7 @@
 // Reads the topology of the source cluster once a second, and finds the other servers that follow it. It does no I/O.
 //
-// A round has three stages: it asks known servers until one describes the cluster, then each primary, and then those replicas
-// of the primaries that it does not know yet.
+// A round has three stages: it asks known servers until one describes the cluster, then each primary, and then the other
+// servers that are not known to be followers.
 #pragma once
 
 #include <cstdint>
@@ -46,20 +46,24 @@ class Monitor {
   }  // The last round has found no cluster with slots.
   const std::string& last_error() const { return last_error_; }
   std::uint64_t completed_rounds() const { return completed_rounds_; }
+  // These have answered in the last round. The primaries of the topology may be missing.
+  const std::vector<NativeServer>& native_servers() const { return native_servers_; }
+  bool has_read_since(Instant time) const { return completed_round_began_ > time; }
   // Other servers with the module that follow the same source, or wait for a place. They belong in one cluster with this one.
   const std::map<NodeId, Peer>& peers() const { return peers_; }
   // Every server of the settings runs the module and has no keys, so there is nothing to follow or to lose.
   bool source_is_gone() const { return source_is_gone_; }
 
  private:
-  enum class Stage : std::uint8_t { cluster, primaries, replicas };
+  enum class Stage : std::uint8_t { cluster, primaries, others };
   struct Round {
     Settings settings;
     Stage stage = Stage::cluster;
     std::deque<ServerAddress> candidates{};     // for describing the cluster
     std::set<ServerAddress> tried_primaries{};  // that replicas and standbys have named
     std::string sought_run_id{};  // of a standalone primary whose name in the settings is being looked for
-    std::set<ServerAddress> unknown_replicas{}, empty_peers{};
+    std::set<ServerAddress> empty_peers{};
+    std::vector<NativeServer> native_servers{};
     std::map<std::uint64_t, ServerAddress> in_flight{};
     std::optional<Topology> topology{};
   };
@@ -70,7 +74,9 @@ class Monitor {
   void on_standalone(const ServerAddress& server, std::string_view info);
   bool begins_to_seek_listed_name(const ServerAddress& server, std::string_view run_id);
   void on_primary(const ServerAddress& server, const ServerResponse& response);
-  void on_replica(const ServerAddress& server, const ServerResponse& response);
+  std::set<ServerAddress> other_servers() const;
+  void on_other_server(const ServerAddress& server, const ServerResponse& response);
+  void note_if_native(const ServerAddress& server, std::string_view info);
   bool note_if_peer(const ServerAddress& server, const ServerResponse& response);
   std::optional<ServerAddress> successor_of_demoted(const Reply& cluster_info, const Reply& settings) const;
   bool has_same_name(const Reply& settings) const;
@@ -80,9 +86,11 @@ class Monitor {
   std::optional<Round> round_;
   std::optional<Topology> topology_;
   std::map<NodeId, Peer> peers_;
+  std::vector<NativeServer> native_servers_;
+  std::set<ServerAddress> silent_;  // Their last request has timed out.
   std::optional<ServerAddress> last_informant_;
   std::string last_error_;
-  Instant round_began_{}, next_round_{};
+  Instant round_began_{}, next_round_{}, completed_round_began_ = Instant::long_ago();
   std::uint64_t completed_rounds_ = 0;
   bool source_is_gone_ = false, has_lost_source_ = false;
 };

@@ -121,4 +121,17 @@ void add_primary_info(Shard& shard, std::string_view info) {
   }
 }
 
+std::optional<NativeServer> parse_native_server(const ServerAddress& address, std::string_view info) {
+  const auto primary = parse_address(std::string(info_value(info, "master_host")) + ":" +
+                                     std::string(info_value(info, "master_port")));
+  const bool is_primary = info_value(info, "role") == "master";
+  if (runs_module(info) || (!is_primary && !primary)) return std::nullopt;
+  return NativeServer{address,
+                      is_primary ? std::nullopt : primary,
+                      std::string(info_value(info, "run_id")),
+                      std::string(info_value(info, "master_replid")),
+                      info_number(info, "master_repl_offset"),
+                      key_count(info)};
+}
+
 }  // namespace vswim::core::source

@@ -38,6 +38,14 @@ struct Shard {
   }
 };
 
+// A server of the source that does not run the module.
+struct NativeServer {
+  ServerAddress address;
+  std::optional<ServerAddress> primary;  // There is none if it is a primary itself.
+  std::string run_id, history;
+  std::uint64_t offset = 0, keys = 0;
+};
+
 struct Topology {
   std::vector<Shard> shards;
   std::vector<NodeLine> nodes;  // A standalone source has none.
@@ -60,5 +68,7 @@ struct Topology {
 std::optional<std::vector<Shard>> parse_shards(const Reply& slots, const ServerAddress& asked);
 // Adds what its primary says in INFO replication keyspace server persistence.
 void add_primary_info(Shard& shard, std::string_view info);
+// Parses the same sections. There is no result for a Sentinel, or for a server with the module.
+std::optional<NativeServer> parse_native_server(const ServerAddress& address, std::string_view info);
 
 }  // namespace vswim::core::source

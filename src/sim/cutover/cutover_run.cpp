@@ -33,17 +33,29 @@ class CutoverRun {
   }
 
   RunResult run(Duration faults) {
-    const bool is_forced = rng_.chance(500'000);
-    const bool is_emptied = is_forced && rng_.chance(300'000);
-    result_.conditions += is_emptied ? " emptied" : is_forced ? " forced" : " orderly";
+    const Ending ending = draw_ending();
+    result_.conditions += std::string(" ") + ending.name;
     cluster_.run_for(seconds(3));
     follow_through_faults(faults);
-    if (become_ready())
-      is_emptied ? take_over_from_emptied_source() : is_forced ? take_over_by_force() : take_over_in_order();
+    if (become_ready()) (this->*ending.run)();
     return with_outcome(std::move(result_), cluster_);
   }
 
  private:
+  struct Ending {
+    const char* name;
+    void (CutoverRun::*run)();
+  };
+
+  Ending draw_ending() {
+    const auto lot = rng_.below(10);
+    if (lot < 4) return {"orderly", &CutoverRun::take_over_in_order};
+    if (lot < 7) return {"forced", &CutoverRun::take_over_by_force};
+    if (lot == 7) return {"orphaned", &CutoverRun::take_over_from_crashed_primary};
+    if (lot == 8 && shards_ == 0) return {"replaced", &CutoverRun::take_over_from_replaced_primary};
+    return {"emptied", &CutoverRun::take_over_from_emptied_source};
+  }
+
   // ---- faults ----
 
   NodeIndex any_member() { return static_cast<NodeIndex>(rng_.below(cluster_.size())); }
@@ -123,6 +135,15 @@ class CutoverRun {
     return false;
   }
 
+  // A follower that has missed a failover and a restart cannot tell a standalone successor from a replaced primary.
+  void vouch_for_unknown_successor(NodeIndex index) {
+    if (shards_ > 0 || !source_.has_failed_over()) return;
+    const auto& primary = *source_.owner_of(0)->engine;
+    const auto history = cluster_.node(index).engine().report(cluster_.now()).history;
+    if (history != primary.report(cluster_.now()).history && history != primary.previous_history())
+      cluster_.call(index, {"FOLLOW", "RESYNC"});
+  }
+
   // The operator stops the native replicas, and waits until every server has its place.
   bool become_ready() {
     tell("repairs everything");
@@ -134,6 +155,7 @@ class CutoverRun {
              cluster_.node(index).engine().report(cluster_.now()).link_up;
     };
     return expect("the standby becomes ready", [&] {
+      for (NodeIndex index = 0; index < cluster_.size(); ++index) vouch_for_unknown_successor(index);
       for (NodeIndex index = 0; index < cluster_.size(); ++index) {
         if (!is_placed(index)) return false;
       }
@@ -249,18 +271,13 @@ class CutoverRun {
 
   // The source restarts empty or from an old dump, and its clients then write enough keys to make it look whole.
   void take_over_from_emptied_source() {
-    CutoverClients::Values written_once;
     cluster_.run_for(seconds(3));
     const bool has_dumps = rng_.chance(500'000);
     std::map<std::string, std::optional<EngineImage>> dumps;
     for (const auto& server : source_.servers()) {
       if (has_dumps && server.engine) dumps[server.id] = server.engine->image();
     }
-    for (const auto& key : clients_.keys()) {
-      source_.write(*source_.owner_of(core::key_slot(key)), "{" + key + "}once", "1");
-      written_once["{" + key + "}once"] = 1;
-    }
-    cluster_.run_for(time_to_settle);
+    const auto written_once = write_new_keys();
     tell(has_dumps ? "restarts the source from old dumps" : "restarts the source without its data");
     for (auto& server : source_.servers()) {
       source_.stop(server);
@@ -270,6 +287,72 @@ class CutoverRun {
       source_.start(server);
       server.serves_from = cluster_.now() + seconds(5);
     }
+    take_over_from_outdated_source(written_once);
+  }
+
+  // The old primary returns while its successor is down, and writes past the followers' offset before they see it.
+  void take_over_from_replaced_primary() {
+    auto& old = *source_.owner_of(0);
+    if (!start_native_replica(old) || !crash_without_loss(old)) return;
+    source_.fail_over(old.shard, true);
+    cluster_.run_for(time_to_settle);
+    const auto written_once = write_new_keys();
+    auto& successor = *source_.owner_of(0);
+    const auto offset = successor.engine->report(cluster_.now()).offset;
+    tell("restarts the replaced primary");
+    source_.stop(successor);
+    old.announced = std::exchange(successor.announced, {});
+    source_.start(old);
+    while (old.engine->report(cluster_.now()).offset <= offset) source_.write(old, "filler", "1");
+    take_over_from_outdated_source(written_once);
+  }
+
+  // Only a replica without the module has the last writes of this primary. The operator promotes it if the reply says so.
+  void take_over_from_crashed_primary() {
+    auto& old = *source_.owner_of(core::key_slot(clients_.keys().front()));
+    if (!start_native_replica(old)) return;
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) cluster_.cut(index, source_.index_of(old));
+    cluster_.run_for(seconds(1));
+    if (!crash_without_loss(old)) return;
+    cluster_.heal();
+    run_up_to(rng_.chance(500'000) ? 1 : 5'000);
+    if (force_takeover().find("is a replica without this module") != std::string::npos) {
+      source_.fail_over(old.shard, true);
+      if (become_ready()) take_over_in_order();
+    } else if (expect("the forced takeover completes", [&] { return serves_everything(); })) {
+      clients_.expect(clients_.acknowledged());
+    }
+  }
+
+  bool start_native_replica(SourceCluster::Server& primary) {
+    source_.start(source_.partner_of(primary));
+    cluster_.run_for(time_to_settle);
+    return expect("the native replica has a link",
+                  [&] { return source_.partner_of(primary).engine->report(cluster_.now()).link_up; });
+  }
+
+  bool crash_without_loss(SourceCluster::Server& primary) {
+    primary.paused_until = cluster_.now() + recovery_timeout;
+    const bool is_replicated = expect("the native replica catches up", [&] {
+      return source_.partner_of(primary).engine->data() == primary.engine->data();
+    });
+    tell("loses a primary of the source");
+    source_.stop(primary);
+    return is_replicated;
+  }
+
+  // No client overwrites these keys.
+  CutoverClients::Values write_new_keys() {
+    CutoverClients::Values values;
+    for (const auto& key : clients_.keys()) {
+      source_.write(*source_.owner_of(core::key_slot(key)), "{" + key + "}once", "1");
+      values["{" + key + "}once"] = 1;
+    }
+    cluster_.run_for(time_to_settle);
+    return values;
+  }
+
+  void take_over_from_outdated_source(const CutoverClients::Values& written_once) {
     cluster_.run_for(time_to_settle);
     for (NodeIndex index = 0; index < cluster_.size(); ++index) {
       if (rng_.chance(400'000)) cluster_.restart(index);

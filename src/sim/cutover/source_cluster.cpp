@@ -56,6 +56,10 @@ SourceCluster::Server* SourceCluster::owner_of(core::Slot slot) {
   return &*std::ranges::find_if(servers_, [&](const Server& server) { return server.announced[slot]; });
 }
 
+SourceCluster::Server& SourceCluster::partner_of(const Server& server) {
+  return servers_[partner_index(index_of(server) - first_source_index)];
+}
+
 SourceCluster::Server& SourceCluster::primary_of(std::size_t shard) {
   return *std::ranges::find_if(
       servers_, [&](const Server& server) { return server.shard == shard && server.announced.any(); });
@@ -83,10 +87,10 @@ void SourceCluster::start(Server& server) {
 
 void SourceCluster::fail_over(std::size_t shard, bool may_lose_writes) {
   auto& old = primary_of(shard);
-  auto& next = *std::ranges::find_if(
-      servers_, [&](const Server& server) { return server.shard == shard && &server != &old; });
+  auto& next = partner_of(old);
   if (!next.listens() || (!may_lose_writes && (!old.listens() || next.engine->data() != old.engine->data())))
     return;
+  has_failed_over_ = true;
   next.engine->apply(world_->now(), core::Promote{});
   next.slots = next.announced = std::exchange(old.announced, {});
   old.slots.reset();
@@ -203,11 +207,12 @@ std::string SourceCluster::info(const Server& server) const {
 
 std::string SourceCluster::nodes(const Server& self) const {
   std::string text;
-  for (const auto& server : servers_) {
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const auto& server = servers_[i];
     auto listed = core::slots_text(&server == &self ? server.slots : server.announced, core::slot_count);
     std::ranges::replace(listed, ',', ' ');
     text += server.id + " " + server.address.text() + "@16379 " + (&server == &self ? "myself," : "") +
-            (server.announced.any() ? "master" : "slave") + " - 0 0 1 " +
+            (server.announced.any() ? "master -" : "slave " + servers_[partner_index(i)].id) + " 0 0 1 " +
             (server.engine ? "connected " : "disconnected ") + listed + "\n";
   }
   return text;

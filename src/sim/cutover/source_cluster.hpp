@@ -42,7 +42,8 @@ class SourceCluster {
   std::vector<Server>& servers() { return servers_; }
   NodeIndex index_of(const Server& server) const;  // on the network
   Server* at(const core::ServerAddress& address);
-  Server* owner_of(core::Slot slot);  // as the source lists it
+  Server* owner_of(core::Slot slot);         // as the source lists it
+  Server& partner_of(const Server& server);  // the other server of its shard
 
   core::ServerResponse execute(Server& server, const core::ServerCommands& commands);
   bool accepts_write(const Server& server, core::Slot slot) const;
@@ -53,6 +54,7 @@ class SourceCluster {
   void start(Server& server);  // with all the data that it had, and with its old configuration
   // The replica takes over if it has everything, or if `may_lose_writes` is set.
   void fail_over(std::size_t shard, bool may_lose_writes);
+  bool has_failed_over() const { return has_failed_over_; }
   void move_slot(const std::string& key, std::size_t to_shard);  // It must be the only key of its slot.
 
  private:
@@ -61,13 +63,16 @@ class SourceCluster {
   std::string info(const Server& server) const;
   std::string nodes(const Server& self) const;
   core::Reply slots(const Server& self) const;
+  std::size_t partner_index(std::size_t index) const {
+    return (index + servers_.size() / 2) % servers_.size();
+  }
   Server& primary_of(std::size_t shard);
   void send_outgoing(Server& server);
   void tick();
 
   Cluster* world_;
   Rng rng_;
-  bool is_standalone_;
+  bool is_standalone_, has_failed_over_ = false;
   std::vector<Server> servers_;
 };
 

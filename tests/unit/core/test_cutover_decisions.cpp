@@ -107,6 +107,34 @@ TEST_CASE("copies without comparable versions are ranked by their kind") {
   CHECK(successor(empty, empty) == NodeId{});
 }
 
+TEST_CASE("a server that never saw the source takes over a shard only if no follower has it") {
+  const std::vector<FollowedShard> source{{{"a", 1}, slots("0-4")}, {{"b", 1}, slots("5-9")}};
+  const auto successor_of_b = [&](const char* with_keys) {
+    Report late{.id = 1, .version = source::stream_position("other", 9), .with_keys = slots(with_keys)};
+    auto chosen = choose_successors({{node('1'), follower("a:1", 5, "0-4", "1")}, {node('2'), late}}, source,
+                                    slots("0-9"));
+    return chosen.shards[node('2')].slots;
+  };
+  CHECK(successor_of_b("5,7") == slots("5-9"));
+  CHECK(successor_of_b("1").none());
+  CHECK(successor_of_b("1,7").none());
+}
+
+TEST_CASE("a native replica is named unless a member has all of its writes") {
+  Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")}};
+  const auto is_named = [&](const char* history, std::uint64_t offset, std::uint64_t keys = 1) {
+    return native_replica_with_newer_copy({{{"r", 1}, ServerAddress{"a", 1}, "run", history, offset, keys}},
+                                          reports) != nullptr;
+  };
+  CHECK_FALSE(is_named("history", 5));
+  CHECK(is_named("history", 6));
+  CHECK(is_named("other", 1));
+  CHECK_FALSE(is_named("other", 1, 0));
+  reports[node('1')].copy = CopyKind::withheld;
+  CHECK_FALSE(is_named("other", 1));
+  CHECK(is_named("history", 6));
+}
+
 TEST_CASE("a slot goes to the follower that has its keys") {
   const Reports reports{{node('1'), follower("a:1", 5, "0-4", "0,1")},
                         {node('2'), follower("b:1", 5, "5-8", "1,2,5")}};

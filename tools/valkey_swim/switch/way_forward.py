@@ -49,15 +49,14 @@ def bring_source_back(deployment: Deployment) -> Advice | None:
     gone = [server for server in deployment.of_kind(Kind.FOLLOWER, Kind.SILENT) if server.aliases & sources]
     if not gone and (sources or deployment.of_kind(Kind.NATIVE_PRIMARY)):
         return None
-    replicas = list_addresses(deployment.of_kind(Kind.NATIVE_REPLICA))
-    preparation = f"FORCE ignores these replicas, so restart them with the module first: {replicas}\n" if replicas else ""
     return next_step(
         f"start the old primaries as they were, without the module{': ' if gone else '.'}{list_addresses(gone)}\n"
         "They need their data files, and get the module only after the takeover. Do not start one that has neither an "
         "append-only file nor a dump from its shutdown, because it would serve old data. For such a primary, or one that is "
-        "lost for good, run SWIM.FOLLOW TAKEOVER FORCE at a follower, which continues with the newest copy of any follower. "
+        "lost for good, run SWIM.FOLLOW TAKEOVER FORCE at a follower, which continues with the newest copy of any follower, or "
+        "names a replica without the module that you have to promote first. "
         "If that primary is only cut off, both take writes until the follower reaches it, and those of the old primary are "
-        f"lost.\n{preparation}"
+        "lost.\n"
         "Do not do this if other servers have already taken over: name one of those, and add them to swim.follow here."
     )
 
@@ -87,6 +86,8 @@ def take_over_or_wait(deployment: Deployment, program: str) -> Advice:
                          "First give the old primaries their new configuration. If one is restarted without the module after "
                          f"the takeover, it may accept writes that are then lost.{notes}")
     missing = dict.fromkeys(text for server in followers for text in server.follow_report["missing"])
+    missing |= dict.fromkeys(f"{server.address} has not yet joined the servers that have taken over"
+                             for server in followers if server.follow_report["state"] == "here")
     return next_step("wait until all is ready. Missing:\n  " + "\n  ".join(missing))
 
 
