@@ -15,6 +15,11 @@ FROM_CONDA = [
 ]
 
 
+def is_saving(server):
+    info = server.fields("INFO", "persistence")
+    return any(info[name] != "0" for name in ("rdb_bgsave_in_progress", "aof_rewrite_in_progress", "aof_rewrite_scheduled"))
+
+
 def plain_servers(count, config=None, version=None):
     """The first one is the primary. Each has the settings for its restart with the module."""
     servers = Cluster(count, config=PLAIN | (config or {}), version=version)
@@ -25,6 +30,8 @@ def plain_servers(count, config=None, version=None):
     for replica in servers[1:]:
         replica.call("REPLICAOF", *servers[0].address)
         wait_until(lambda r=replica: follows(r, servers[0]), f"{replica} follows the primary")
+    for server in servers:
+        wait_until(lambda s=server: not is_saving(s), f"{server} can save and shut down")
     return servers
 
 

@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
-from sources import FROM_CONDA, PLAIN, migrate, plain_servers
+from sources import FROM_CONDA, PLAIN, is_saving, migrate, plain_servers
 from test_follow import command_takeover, follow, follows, list_of, native_cluster, restart_with_module, switch, wait_ready
 
 pytestmark = pytest.mark.module_only("from plain servers to the module")
@@ -137,7 +137,7 @@ def test_a_follower_does_not_return_to_a_primary_that_was_replaced(appendonly, f
     wait_until(lambda: follows(follower, successor) and follower.call("GET", "key0") == "new", "the successor is followed")
     wait_ready([follower])
     if follower_restarts:
-        wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "it can shut down")
+        wait_until(lambda: not is_saving(follower), "it can shut down")
         end(follower)
     offset = successor.replication()["master_repl_offset"]
     successor.kill()
@@ -267,10 +267,9 @@ def test_an_empty_follower_asks_for_no_dump_that_it_cannot_read(redis):
 def test_a_forced_takeover_chooses_the_append_only_file_of_the_old_primary():
     old, follower = plain_servers(2, {"appendonly": "yes", "save": '""'})
     fill(old, "old")
-    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "it can shut down")
     migrate(follower)
     wait_ready([follower])
-    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "its file is complete")
+    wait_until(lambda: not is_saving(follower), "its file is complete")
     end(follower)
     fill(old, "new")
     restart_with_module(old)
