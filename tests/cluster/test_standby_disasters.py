@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """A standby keeps its copy, can be promoted, and keeps its fence up, also when several things go wrong together."""
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -13,7 +14,8 @@ from resp import slot_of
 from test_follow import ON_DISK, command_takeover, follow, follows, list_of
 from test_newest_copy import shut_down
 from test_standby import (
-    KEYS, demote, native_source, promote_by_force, source_cluster, standby_of, wait_until_in_step, writable_halves,
+    KEYS, demote, key_counts, move_slots, native_source, promote_by_force, source_cluster, standby_of, wait_until_in_step,
+    writable_halves,
 )
 
 pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
@@ -88,6 +90,41 @@ def test_a_replica_that_has_missed_a_full_sync_of_its_follower_does_not_pass_for
     wait_until(lambda: follower.call("DBSIZE") == KEYS + 1 and command_takeover(follower) == "OK", "the takeover", 60)
     shut_down(follower)
     check("handing primaryship to" not in follower.log(), "the follower has not handed over to a replica without the last write")
+
+
+def standby_with_reassigned_follower(source):
+    """Both servers start with the data of the first shard, so one of them has to follow the second shard instead."""
+    standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)})
+    source[0].call("SAVE")
+    for server in standby:
+        shutil.copy(source[0].folder / "dump.rdb", server.folder)
+    standby.start()
+    (spare,) = wait_until(lambda: [one for one in standby if "following that primary instead" in one.log()], "one moves", 60)
+    return standby, spare
+
+
+def test_a_reassigned_follower_offers_no_copy_before_its_sync():
+    source = source_cluster(2)
+    source[1].call("CONFIG", "SET", "repl-diskless-sync-delay", 1000)
+    standby, _ = standby_with_reassigned_follower(source)
+    source.kill()
+    reply = command_takeover(standby[0], "FORCE")
+    check("has a copy of slots 8192-16383" in reply, reply)
+
+
+def test_a_reassigned_follower_offers_its_keys_right_after_its_sync():
+    source = source_cluster(2)
+    source[1].call("CONFIG", "SET", "repl-diskless-sync-delay", 1000)
+    standby, spare = standby_with_reassigned_follower(source)
+    for server in source:  # From now on the followers cannot read the topology.
+        server.call("ACL", "SETUSER", "default", "-cluster|slots")
+    source[1].call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    wait_until(lambda: follows(spare, source[1]), "it has synced")
+    move_slots(*source)
+    wait_until(lambda: key_counts(standby) == key_counts(source) and sum(key_counts(source)) == KEYS, "the standby has the move")
+    source.kill()
+    promote_by_force(standby)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
 
 
 def test_the_fence_outlasts_the_loss_of_the_majority():

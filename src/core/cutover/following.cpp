@@ -39,7 +39,17 @@ void Following::begin_again() {
   out_.invalidate_routing();
 }
 
+// The topology may still have the history from before the sync, because a primary gets a new one with its first replica.
+bool Following::has_copy_of(const source::Shard& shard) const {
+  const auto* order = std::get_if<Follow>(&local_.engine.last_role);
+  const bool has_synced =
+      order != nullptr && ServerAddress{order->host, order->port} == shard.primary && copy_.is_current();
+  return has_synced || shard.continues(engine_.history);
+}
+
 void Following::update_progress() {
+  if (const auto* shard = followed_shard(); shard == nullptr || has_copy_of(*shard))
+    s_.place.is_reassigned = false;
   const auto before = std::pair(s_.shard_has_had_slots, s_.is_complete);
   // Without a lease the log may be old.
   s_.shard_has_had_slots =

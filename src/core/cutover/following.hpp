@@ -47,6 +47,7 @@ class Following : Component {
   bool was_ended() const { return s_.was_ended; }
   bool is_follower() const;
   bool leads_shard() const;
+  bool has_copy_of(const source::Shard& shard) const;
   std::optional<ServerAddress> primary_to_follow() const;
   bool has_final_copy() const {
     return machine_.has_final_copy();

@@ -128,11 +128,8 @@ bool Placing::is_meeting() const {
 
 void Placing::choose_shard(const std::vector<Group>& followers) {
   auto place = following_.place();
-  const auto* shard = following_.followed_shard();
-  place.is_reassigned = place.is_reassigned && shard != nullptr && !shard->continues(engine_.history);
-  following_.set_place(place);
   if (place.is_reassigned) return;
-  shard = shard_of_data();
+  const auto* shard = shard_of_data();
   const auto is_followed_by_others = [&] {
     const auto* main = shard == nullptr ? nullptr : main_group(followers, shard->id);
     return main != nullptr && main->shard != local_.shard();

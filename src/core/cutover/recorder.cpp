@@ -4,18 +4,6 @@
 
 namespace vswim::core::cutover {
 
-namespace {
-
-// The topology may still have the history from before the sync, because a primary gets a new one with its first replica.
-bool replicates(const LocalNode& local, const source::Shard& shard) {
-  const auto* order = std::get_if<Follow>(&local.engine.last_role);
-  const bool has_synced =
-      order != nullptr && ServerAddress{order->host, order->port} == shard.primary && local.copy.is_current();
-  return local.engine.report.link_up && (has_synced || shard.continues(local.engine.report.history));
-}
-
-}  // namespace
-
 void Recorder::write(contract::Batch batch) {
   if (operations_.may_follow(write_)) write_ = operations_.write_log(std::move(batch));
 }
@@ -28,7 +16,7 @@ void Recorder::record_source() {
       following_.source_is_this_cluster())
     return;
   if (shard == nullptr) return;
-  const bool is_in_step = replicates(local_, *shard);
+  const bool is_in_step = engine_.link_up && following_.has_copy_of(*shard);
   if (!is_in_step && safeguards_.why_source_is_refused().empty()) return;
   SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, following_.demoted_to(),
                       safeguards_.has_rejected_writes(), safeguards_.refused_history()};

@@ -114,7 +114,10 @@ Report Takeover::own_report(std::uint64_t id, bool with_slots) const {
     return report;
   const auto followed = machine_.is_idle() ? uses_.following.last_followed() : machine_.record().source;
   if (followed) add_follower_state(*followed, report);
-  if (uses_.following.place().is_reassigned) return report;
+  if (uses_.following.place().is_reassigned) {
+    report.copy = CopyKind::none;
+    return report;
+  }
   report.version = position_of_copy(local_);
   report.copy = kind_of_copy();
   report.key_count = engine_.keys;
