@@ -92,6 +92,22 @@ def test_a_replica_that_has_missed_a_full_sync_of_its_follower_does_not_pass_for
     check("handing primaryship to" not in follower.log(), "the follower has not handed over to a replica without the last write")
 
 
+def test_a_replica_of_a_follower_refuses_resync():
+    """It would remember the command, and accept an emptied source after a later failover."""
+    source = filled_native_source(1, {"save": '""'})
+    standby = standby_of(source, 2)
+    follower = primary_with_replicas(standby)
+    (replica,) = set(standby) - {follower}
+    replica.call("CONFIG", "SET", "masterauth", "wrong")
+    follower.call("CLIENT", "KILL", "TYPE", "REPLICA")
+    source.kill()
+    (source[0].folder / "dump.rdb").unlink(missing_ok=True)
+    source.start()
+    says(replica, "may have restarted without its data")
+    replica.runs_longer_than(2, "it has read the source itself")
+    check("has not refused" in str(replica.ask("SWIM.FOLLOW", "RESYNC")), "RESYNC is refused")
+
+
 def standby_with_reassigned_follower(source):
     """Both servers start with the data of the first shard, so one of them has to follow the second shard instead."""
     standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)})

@@ -156,7 +156,7 @@ Reply FollowCommand::end_command() {
 }
 
 Reply FollowCommand::resync_command() {
-  if (uses_.safeguards.why_source_is_refused().empty())
+  if (!uses_.following.is_follower() || uses_.safeguards.why_source_is_refused().empty())
     return Reply::error("ERR this server has not refused the data of its source");
   uses_.safeguards.accept_source();
   out_.warn("SWIM.FOLLOW RESYNC: the data of the source replaces the data of this server");

@@ -111,6 +111,7 @@ void Safeguards::note_rejected_writes() {
 
 void Safeguards::step() {
   s_.has_held_lease |= local_.leased();
+  if (engine_.link_up || !following_.is_follower()) s_.accepts_source = false;
   note_rejected_writes();
   // A cutover that begins now must not connect this server to a source that it has not examined.
   if (following_.is_follower() && local_.leased() && cutover_record(local_) == nullptr && !engine_.link_up &&
@@ -162,7 +163,6 @@ bool Safeguards::may_connect_to_source() {
   if (!s_.has_held_lease && !local_.leased()) return false;
   if (engine_.link_up) {
     s_.linked_at = now_;
-    s_.accepts_source = false;
     s_.refused_history.clear();
     if (const auto* shard = following_.followed_shard();
         shard != nullptr && shard->history == engine_.history) {
