@@ -5,6 +5,8 @@ import shutil
 import pytest
 
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
+from processes import take_port
+from resp import Client
 from sources import FROM_CONDA, PLAIN, is_saving, migrate, plain_servers
 from test_follow import command_takeover, follow, follows, list_of, native_cluster, restart_with_module, switch, wait_ready
 
@@ -52,7 +54,7 @@ def force_takeover(follower):
 
 def check_that_force_names(replica, follower):
     reply = command_takeover(follower, "FORCE")
-    check(f"{replica.port} is a replica without this module" in reply, f"FORCE names {replica}: {reply}")
+    check(f"{replica.port} does not run this module" in reply, f"FORCE names {replica}: {reply}")
 
 
 def wait_for_log(server, text):
@@ -150,6 +152,48 @@ def test_a_follower_does_not_return_to_a_primary_that_was_replaced(appendonly, f
     old.kill()
     force_takeover(follower)
     equal(follower.call("GET", "key0"), "new", "the write that the replaced primary lacks")
+
+
+def test_a_restarted_follower_refuses_a_dump_of_an_earlier_history():
+    source, follower = source_and_follower()
+    end(source)
+    source.start()
+    fill(source, "later")
+    wait_until(lambda: follower.call("DBSIZE") == 300, "the follower has all keys")
+    end(follower)
+    source.kill()
+    source.start()
+    wait_for_log(follower.start(), "or from an old dump")
+    equal(follower.call("DBSIZE"), 300, "the keys of the follower")
+
+
+def test_a_follower_returns_to_the_successor_and_never_announces_the_replaced_primary():
+    old, follower, successor = plain_servers(3, {"appendonly": "yes"})
+    fill(old, "key")
+    follower.config["swim.sentinel-port"] = port = take_port()
+    migrate(follower)
+    old.kill()
+    successor.call("REPLICAOF", "NO", "ONE")
+    wait_until(lambda: follows(follower, successor), "the successor is followed")
+    wait_ready([follower])
+    old.start()
+    successor.stop()
+    follower.call("CLIENT", "KILL", "TYPE", "MASTER")
+    wait_for_log(follower, "SWIM.FOLLOW RESYNC")
+    named = Client(follower.host, port).ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+    check(str(old.port) not in str(named), f"the Sentinel port names {named}")
+    successor.cont()
+    wait_until(lambda: follows(follower, successor), "the successor is followed again")
+
+
+def test_a_new_follower_waits_while_the_source_has_two_primaries():
+    old, follower, successor = plain_servers(3, {"appendonly": "yes"})
+    successor.call("REPLICAOF", "NO", "ONE")
+    fill(successor, "key")
+    restart_with_module(follower)
+    wait_until(lambda: "are both primaries" in str(follow(follower)["missing"]), "the follower has seen both")
+    end(old)
+    wait_until(lambda: follower.call("DBSIZE") == 100, "the follower has the keys of the successor")
 
 
 def test_two_native_primaries_prevent_a_takeover():
@@ -279,6 +323,55 @@ def test_a_forced_takeover_chooses_the_append_only_file_of_the_old_primary():
     wait_until(lambda: follows(follower, old) and follower.call("DBSIZE") == 200, "both have all keys")
 
 
+def test_a_forced_takeover_chooses_a_later_dump_of_the_old_primary():
+    old, follower = source_and_follower()
+    end(follower)
+    end(old)
+    fill(old.start(), "later")
+    restart_with_module(old)
+    follower.start()
+    wait_until(lambda: follow(old)["shards"], "the two have met")
+    check(command_takeover(old, "FORCE").startswith("OK"), "the takeover is accepted")
+    wait_until(lambda: follows(follower, old) and follower.call("DBSIZE") == 300, "both have all keys")
+
+
+def test_a_forced_takeover_names_a_member_whose_copy_may_be_newer():
+    old, follower, successor = plain_servers(3)
+    fill(old, "old")
+    migrate(follower)
+    wait_until(lambda: follower.call("DBSIZE") == 100 and "not yet recorded" not in str(follow(follower)), "it has a copy")
+    end(follower)
+    old.kill()
+    successor.call("REPLICAOF", "NO", "ONE")
+    fill(successor, "new")
+    restart_with_module(successor)
+    follower.start()
+    wait_until(lambda: follow(successor)["shards"], "the two have met")
+    reply = command_takeover(follower, "FORCE")
+    check("it is not known which copy is newer" in reply, reply)
+    for server in follower, successor:
+        server.call("SWIM.FOLLOW", "END")
+    successor.call("SWIM.CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_until(lambda: successor.call("SET", "one", "more"), "the successor serves")
+    restart_with_module(follower)
+    wait_until(lambda: follows(follower, successor) and follower.call("DBSIZE") == 201, "both have all keys")
+
+
+def test_later_followers_join_a_shard_that_was_taken_over_by_force():
+    cluster = native_cluster(pairs=[(3, 0), (4, 1), (5, 2)])
+    keys = load_keys(cluster.addresses, 300)
+    cluster.wait_replicated()
+    for server in cluster:
+        server.call("CONFIG", "SET", "cluster-node-timeout", 86_400_000)
+    migrate(cluster[3])
+    cluster[0].kill()
+    check("only some slots" in command_takeover(cluster[3], "FORCE"), "one shard is taken over")
+    for server in cluster[4:]:
+        restart_with_module(server)
+    wait_until(lambda: all(follow(server)["state"] == "here" for server in cluster[3:]), "the other shards are taken over", 60)
+    equal(missing_keys([cluster[3].address], keys), [], "keys that are lost")
+
+
 def test_a_follower_that_holds_back_does_not_join_one_that_copied_the_empty_source():
     source, holder, other = plain_servers(3, {"save": '""'})
     fill(source, "old")
@@ -326,8 +419,14 @@ def test_a_forced_takeover_chooses_the_follower_with_the_newest_copy(attempt):
         equal(primary.call("DBSIZE"), 2, f"the keys of {primary}")
 
 
-def test_the_old_primary_keeps_its_data_when_the_new_one_has_crashed():
+@pytest.mark.parametrize("has_restarted", [False, True])
+def test_the_old_primary_keeps_its_data_when_the_new_one_has_crashed(has_restarted):
     old, new = source_and_follower()
+    if has_restarted:
+        end(old)
+        old.start()
+        wait_until(lambda: follows(new, old), "the follower has reconnected")
+        wait_ready([new])
     equal(command_takeover(new), "OK", "the takeover")
     new.kill()
     new.start()
@@ -335,6 +434,7 @@ def test_the_old_primary_keeps_its_data_when_the_new_one_has_crashed():
     restart_with_module(old)
     wait_for_log(old, "has restarted with an older copy")
     equal(old.call("DBSIZE"), 200, "the keys of the old primary")
+    switch(old, "its log says why", 1)
     for server in old, new:
         end(server)
     shutil.copy(old.folder / "dump.rdb", new.folder)

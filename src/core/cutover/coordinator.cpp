@@ -18,6 +18,29 @@ Duration timeout_of(Stage goal) {
 
 Stage stage_after(Stage stage) { return stage == Stage::prepared ? Stage::paused : Stage::complete; }
 
+constexpr const char* how_to_serve_unplaced_keys =
+    "make sure that the source stays down, run SWIM.FOLLOW END at every server, give each shard its former "
+    "slots with "
+    "CLUSTER ADDSLOTSRANGE, and restart the other servers";
+
+std::string native_copy_text(const source::NativeServer& server) {
+  return "ERR nothing has changed: " + server.address.text() + " does not run this module, and its " +
+         std::to_string(server.keys) +
+         " keys may include writes that no server here has. To keep them, migrate from that server; if it is "
+         "a replica, first "
+         "promote it with CLUSTER FAILOVER TAKEOVER, or with REPLICAOF NO ONE outside a cluster. To discard "
+         "them, stop it and "
+         "repeat this command";
+}
+
+std::string doubt_text(const std::string& successor, const std::string& other) {
+  return "ERR nothing has changed: " + other + " has more keys than " + successor +
+         ", and it is not known which copy is newer. To discard the first copy, stop its server and repeat "
+         "this command. To "
+         "serve it, " +
+         how_to_serve_unplaced_keys;
+}
+
 std::string shortfall_text(const Successors& successors, const Reports& reports) {
   const auto text =
       "no server that can take over has a copy of slots " + slots_text(successors.without_copy, 8) + ". ";
@@ -26,13 +49,13 @@ std::string shortfall_text(const Successors& successors, const Reports& reports)
       return text + "Note that " + report.error + ". Then repeat this command";
   }
   const auto has_unplaced_keys = [&](const auto& entry) {
-    return entry.second.primary.empty() && (entry.second.with_keys & successors.without_copy).any();
+    const auto& report = entry.second;
+    return report.primary.empty() && !report.follower && report.key_count > 0 &&
+           (successors.without_copy.all() || (report.with_keys & successors.without_copy).any());
   };
   if (std::ranges::any_of(reports, has_unplaced_keys))
-    return text +
-           "Some servers have keys that they have not copied from this source. To serve those, make sure "
-           "that the source stays down, run SWIM.FOLLOW END at every server, and give each shard its "
-           "former slots with CLUSTER ADDSLOTSRANGE";
+    return text + "Some servers have keys that they have not copied from this source. To serve those, " +
+           how_to_serve_unplaced_keys;
   return text + "Start their follower and repeat this command, or go on without their data: " +
          (successors.without_copy.all() ? "remove swim.follow, restart the servers and create a new cluster"
                                         : "assign them with CLUSTER ADDSLOTSRANGE");
@@ -79,17 +102,9 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
   if (const auto obstacle = force_ ? "" : in.find_obstacle(phase.reports); !obstacle.empty())
     return Outcome{"ERR not ready, nothing has changed: " + obstacle, {}};
   const bool may_search = force_ && in.now < began_at_ + search_timeout;
-  if (may_search && in.may_miss_orphans) return Waiting{in.now + poll_interval};
-  if (const auto* native =
-          force_ ? native_replica_with_newer_copy(in.orphaned_replicas, phase.reports) : nullptr)
-    return Outcome{"ERR nothing has changed: " + native->address.text() +
-                       " is a replica without this module, and its " + std::to_string(native->keys) +
-                       " keys may include writes that no server here has. To keep them, run CLUSTER FAILOVER "
-                       "TAKEOVER there, "
-                       "or REPLICAOF NO ONE without cluster mode, and migrate from that new primary. To "
-                       "discard them, stop "
-                       "that server and repeat this command",
-                   {}};
+  if (may_search && in.awaits_topology) return Waiting{in.now + poll_interval};
+  const auto* native = force_ ? native_server_with_newer_copy(in.unfollowed_servers, phase.reports) : nullptr;
+  if (native != nullptr) return Outcome{native_copy_text(*native), {}};
   if (const auto newer = replica_with_newer_copy(phase.reports))
     return Outcome{"ERR nothing has changed: " + in.name_of(*newer) +
                        " has a newer copy than the follower of its shard. Run CLUSTER FAILOVER TAKEOVER "
@@ -103,6 +118,8 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
                  in.now + timeout_of(goal),
                  choose_successors(phase.reports, in.source_shards, in.unserved, in.has_address),
                  {}};
+  if (const auto& doubt = next.successors.doubt)
+    return Outcome{doubt_text(in.name_of(doubt->successor), in.name_of(doubt->other)), {}};
   if (next.successors.without_copy.any()) {
     if (may_search) return Waiting{in.now + poll_timeout};
     next.shortfall = shortfall_text(next.successors, phase.reports);

@@ -32,8 +32,8 @@ class Coordinator {
         find_obstacle;  // It returns an empty text if a cutover would succeed.
     HasAddress has_address{};
     std::function<std::string(const NodeId&)> name_of = &NodeId::hex;
-    std::vector<source::NativeServer> orphaned_replicas{};
-    bool may_miss_orphans = false;  // The source has not been read since this cutover began.
+    std::vector<source::NativeServer> unfollowed_servers{};
+    bool awaits_topology = false;  // The source has not been read since this cutover began.
   };
   struct Output {
     std::vector<std::pair<NodeId, Request>> requests;

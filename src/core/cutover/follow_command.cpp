@@ -168,15 +168,16 @@ void FollowCommand::send_message(const NodeId& to, const Message& message) {
   out_.operate(contract::SendToCore{to, encode_message(message, accepts_versions(local_, to))});
 }
 
-// The primary may have died since the last round of the monitor, which then did not look at its replicas as orphans.
-void FollowCommand::add_native_replicas(Coordinator::Input& input) {
+// A primary may have died since the last round of the monitor, and left its last writes on another server.
+void FollowCommand::add_native_servers(Coordinator::Input& input) {
   const auto& monitor = uses_.following.monitor();
   const auto is_replica = [](const source::NativeServer& server) { return server.primary.has_value(); };
-  input.orphaned_replicas = uses_.following.orphaned_replicas();
-  input.may_miss_orphans =
-      !monitor.has_read_since(coordinator_->began_at()) &&
-      (monitor.completed_rounds() == 0 || std::ranges::any_of(monitor.native_servers(), is_replica));
-  if (input.may_miss_orphans) uses_.following.read_again_after(coordinator_->began_at());
+  input.unfollowed_servers = uses_.following.unfollowed_servers();
+  const bool has_others =
+      monitor.native_servers().size() > 1 || std::ranges::any_of(monitor.native_servers(), is_replica);
+  input.awaits_topology =
+      !monitor.has_read_since(coordinator_->began_at()) && (monitor.completed_rounds() == 0 || has_others);
+  if (input.awaits_topology) uses_.following.read_again_after(coordinator_->began_at());
 }
 
 bool FollowCommand::step_coordinator() {
@@ -195,7 +196,7 @@ bool FollowCommand::step_coordinator() {
        uses_.following.topology() != nullptr && i < uses_.following.topology()->shards.size(); ++i)
     input.source_shards.push_back(
         {uses_.following.topology()->shards[i].primary, uses_.following.topology()->shards[i].slots});
-  add_native_replicas(input);
+  add_native_servers(input);
   const auto out = coordinator->step(input);
   if (const auto* outcome = coordinator->outcome())
     out_.note(outcome->error.empty() ? NoteLevel::notice : NoteLevel::warning,

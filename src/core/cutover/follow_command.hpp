@@ -33,7 +33,7 @@ class FollowCommand : Component {
   void report_command(const Invocation& call, bool json);
   void takeover_command(const Invocation& call, bool force);
   void demote_command(const Invocation& call);
-  void add_native_replicas(Coordinator::Input& input);
+  void add_native_servers(Coordinator::Input& input);
   Reply end_command();
   Reply resync_command();
 

@@ -71,7 +71,8 @@ void Following::update_progress() {
 }
 
 bool Following::step_monitor() {
-  const source::Monitor::Settings settings{source_servers(), local_.self(), settings_.cluster_name};
+  const source::Monitor::Settings settings{source_servers(), local_.self(), settings_.cluster_name,
+                                           engine_.history};
   for (auto& request : s_.monitor.step(now_, settings, client_.last_id())) out_.request(std::move(request));
   clock_.wake_at(s_.monitor.next_deadline());
   const bool has_news =
@@ -147,7 +148,7 @@ bool Following::source_is_this_cluster() const {
           std::ranges::any_of(source->shards, is_member));
 }
 
-std::vector<source::NativeServer> Following::orphaned_replicas() const {
+std::vector<source::NativeServer> Following::unfollowed_servers() const {
   auto servers = s_.monitor.native_servers();
   const SlotSet unserved = unserved_slots(local_);
   std::erase_if(servers, [&](const source::NativeServer& server) {
@@ -156,10 +157,29 @@ std::vector<source::NativeServer> Following::orphaned_replicas() const {
       return (answers && shard.includes(server.history, server.offset)) ||
              (shard.primary == server.primary && (answers || (shard.slots & unserved).none()));
     };
-    return !server.primary ||
-           (topology() != nullptr && std::ranges::any_of(topology()->shards, takes_care_of_it));
+    return topology() != nullptr && std::ranges::any_of(topology()->shards, takes_care_of_it);
   });
   return servers;
+}
+
+// Without cluster mode or Sentinels, nothing demotes a primary that returns after a failover.
+std::optional<ServerAddress> Following::rival_primary() const {
+  if (topology() == nullptr || !topology()->nodes.empty()) return std::nullopt;
+  const auto& shard = topology()->shards.front();
+  for (const auto& server : s_.monitor.native_servers()) {
+    if (!server.primary && server.address != shard.primary && server.run_id != shard.run_id)
+      return server.address;
+  }
+  return std::nullopt;
+}
+
+bool Following::has_followed_another_than(const source::Shard& shard) const {
+  const auto* record = source_record(local_);
+  return record != nullptr && record->followed && shard.primary != record->followed->primary;
+}
+
+bool Following::has_to_choose_primary() const {
+  return rival_primary() && !has_copy_of(topology()->shards.front());
 }
 
 std::optional<FollowedShard> Following::last_followed() const {

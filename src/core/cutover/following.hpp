@@ -39,8 +39,9 @@ class Following : Component {
   const source::Shard* followed_shard() const;  // the one whose data this server has, or null
   std::optional<FollowedShard> last_followed() const;  // from the topology, or else from the log
   bool source_is_this_cluster() const;
-  std::vector<source::NativeServer> orphaned_replicas()
-      const;  // without the module, of primaries that do not answer
+  std::vector<source::NativeServer> unfollowed_servers()
+      const;  // Their data does not come from a primary that answers.
+  std::optional<ServerAddress> rival_primary() const;  // of a standalone source
 
   // ---- this server ----
   const Place& place() const { return s_.place; }
@@ -48,6 +49,9 @@ class Following : Component {
   bool is_follower() const;
   bool leads_shard() const;
   bool has_copy_of(const source::Shard& shard) const;
+  bool has_followed_another_than(const source::Shard& shard) const;
+  bool has_to_choose_primary()
+      const;  // The source has two, and this server's data does not show which is right.
   std::optional<ServerAddress> primary_to_follow() const;
   bool has_final_copy() const {
     return machine_.has_final_copy();

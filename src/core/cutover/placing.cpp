@@ -257,8 +257,13 @@ void Placing::publish() {
                             ? std::optional(primary->text().append(has_copy ? "" : no_copy_suffix))
                             : std::nullopt);
   if (!settings_.policy().presents_cluster) {  // The Sentinel port knows only gossip.
+    const auto may_be_replaced = [&](const source::Shard& shard) {
+      return following_.has_to_choose_primary() ||
+             (following_.has_followed_another_than(shard) && !following_.has_copy_of(shard));
+    };
     const bool follows = following_.topology() != nullptr && !following_.was_ended() &&
-                         !(following_.is_complete() && local_.cluster_has_slots());
+                         !(following_.is_complete() && local_.cluster_has_slots()) &&
+                         !may_be_replaced(following_.topology()->shards.front());
     const auto* source = follows ? &following_.topology()->shards.front().primary : nullptr;
     local_.add_if_changed(
         batch, "node:" + local_.self().hex() + ":outside",

@@ -76,16 +76,6 @@ void add_native_replicas(const LocalNode& local, const source::Topology& source,
   }
 }
 
-// Without cluster mode or Sentinels, nothing demotes a primary that returns after a failover.
-void add_rivals(const std::vector<source::NativeServer>& servers, const source::Shard& shard,
-                Readiness& result) {
-  for (const auto& server : servers) {
-    if (!server.primary && server.address != shard.primary && server.run_id != shard.run_id)
-      result.missing.push_back(server.address.text() + " and " + shard.primary.text() +
-                               " are both primaries: stop the one whose data is outdated");
-  }
-}
-
 }  // namespace
 
 void Assessor::add_source(const Reports& reports, const source::Topology& source, Readiness& result) const {
@@ -117,7 +107,9 @@ void Assessor::add_source(const Reports& reports, const source::Topology& source
                              std::to_string(source.sentinels) +
                              "), and would go on sending clients there: stop them");
   add_native_replicas(local_, source, result);
-  if (source.nodes.empty()) add_rivals(following_.monitor().native_servers(), source.shards.front(), result);
+  if (const auto rival = following_.rival_primary())
+    result.missing.push_back(rival->text() + " and " + source.shards.front().primary.text() +
+                             " are both primaries: stop the one whose data is outdated");
 }
 
 Readiness Assessor::assess(const Reports& reports) const {

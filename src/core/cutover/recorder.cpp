@@ -1,6 +1,7 @@
 #include "core/cutover/recorder.hpp"
 
 #include "core/node/source_records.hpp"
+#include "core/registers/metadata.hpp"
 
 namespace vswim::core::cutover {
 
@@ -10,6 +11,7 @@ void Recorder::write(contract::Batch batch) {
 
 // With this record the shard can be promoted after a restart, even if the source is gone by then.
 void Recorder::record_source() {
+  constexpr std::size_t longest_run_id = 64;
   const auto* shard = following_.followed_shard();
   const auto* logged = source_record(local_);
   if (!following_.is_follower() || !following_.leads_shard() || !machine_.is_idle() ||
@@ -21,6 +23,12 @@ void Recorder::record_source() {
   SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, following_.demoted_to(),
                       safeguards_.has_rejected_writes(), safeguards_.refused_history()};
   wanted.has_served = !is_in_step && logged != nullptr && logged->has_served;
+  if (logged != nullptr) wanted.run_id = logged->run_id;
+  if (is_in_step && shard->history == engine_.history && plain_name(shard->run_id, longest_run_id))
+    wanted.run_id = shard->run_id;
+  // A standalone primary that is refused may have been replaced by the one on record.
+  if (!is_in_step && logged != nullptr && logged->followed && following_.topology()->nodes.empty())
+    wanted.followed = logged->followed;
   wanted.generation = std::max(generation(local_), following_.topology()->generation);
   if (logged == nullptr || *logged != wanted)
     write({local_.log_write(SourceRecord::key, record_text(wanted))});

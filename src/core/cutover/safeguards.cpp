@@ -34,24 +34,20 @@ std::uint64_t Safeguards::keys_to_compare(const source::Shard& shard) const {
   return keys;
 }
 
-bool Safeguards::is_another_primary(const source::Shard& shard) const {
-  if (!s_.linked_run_id.empty()) return shard.primary != s_.linked_to;
-  const auto* record = source_record(local_);
-  return record != nullptr && record->followed && shard.primary != record->followed->primary;
-}
-
 // A native primary that crashes during a migration comes back with its last dump, and serves even if a replica has replaced it.
 // The successor in a failover is followed although it may lack some writes, because it continues this server's history.
 bool Safeguards::may_be_outdated(const source::Shard& shard) const {
   if (following_.topology()->runs_module || !VSWIM_RULE(cutover_old_dump)) return false;
-  if (is_another_primary(shard)) {
+  if (following_.has_followed_another_than(shard)) {
     if (engine_.loaded_append_only && copy_.is_as_loaded()) return !was_running_at_last_write(shard);
     // A cluster demotes a replaced primary. A standalone one may write past this server's offset.
     const bool is_standalone = following_.topology()->nodes.empty() && VSWIM_RULE(cutover_replaced_primary);
     return !shard.continues(engine_.history) && (is_standalone || shard.offset < engine_.offset);
   }
   if (shard.has_append_only_file) return false;
-  return s_.linked_run_id.empty() ? shard.continues(engine_.history) : shard.run_id != s_.linked_run_id;
+  const auto* record = source_record(local_);
+  if (record != nullptr && !record->run_id.empty()) return shard.run_id != record->run_id;
+  return shard.continues(engine_.history) || shard.offset < engine_.offset;
 }
 
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
@@ -164,11 +160,6 @@ bool Safeguards::may_connect_to_source() {
   if (engine_.link_up) {
     s_.linked_at = now_;
     s_.refused_history.clear();
-    if (const auto* shard = following_.followed_shard();
-        shard != nullptr && shard->history == engine_.history) {
-      s_.linked_to = shard->primary;
-      s_.linked_run_id = shard->run_id;
-    }
   }
   // A cutover has to catch up with a source that may already have given up its slots, and cannot be examined then.
   const bool takes_over = (!machine_.is_idle() || cutover_record(local_) != nullptr) && !s_.is_detached;
@@ -176,7 +167,7 @@ bool Safeguards::may_connect_to_source() {
     s_.is_detached = false;
   } else {
     s_.is_detached = !(engine_.keys == 0 || accepts_any_source() || takes_over || source_is_sound()) ||
-                     sends_unloadable_dump();
+                     sends_unloadable_dump() || (!takes_over && following_.has_to_choose_primary());
     if (!s_.is_detached && !takes_over && needs_new_term()) {
       restart_.propose_self();
       s_.is_detached = true;
@@ -197,9 +188,10 @@ bool Safeguards::keeps_newer_copy(const ShardId& place) {
   const auto* theirs = primary ? view_.info(*primary) : nullptr;
   // Its version is not known yet. Before the cutover a shard publishes no primary, and there is nothing to protect.
   if (theirs == nullptr) return local_.cluster_has_slots() && !unserved_slots(local_).all();
-  if (!theirs->resumed || engine_.history != theirs->origin.history ||
-      engine_.offset <= theirs->origin.offset)
-    return false;
+  // A server that restarts from its dump begins a new history, but continues its offset.
+  const bool is_comparable =
+      engine_.history == theirs->origin.history || (copy_.is_as_loaded() && !engine_.loaded_of);
+  if (!theirs->resumed || !is_comparable || engine_.offset <= theirs->origin.offset) return false;
   warn_once(local_.name_of(*primary) +
             " has restarted with an older copy than this server has, so this server does not become "
             "its replica. "

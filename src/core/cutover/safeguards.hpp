@@ -28,7 +28,6 @@ class Safeguards : Component {
   void warn_once(const std::string& text);
   bool was_running_at_last_write(const source::Shard& shard) const;
   std::uint64_t keys_to_compare(const source::Shard& shard) const;
-  bool is_another_primary(const source::Shard& shard) const;
   bool may_be_outdated(const source::Shard& shard) const;
   bool would_lose_data(const source::Shard& shard) const;
   bool source_is_sound();
@@ -43,8 +42,6 @@ class Safeguards : Component {
   const ShardCutover& machine_;
   struct State {
     Instant linked_at = Instant::long_ago();  // when the link to the source was last seen up
-    ServerAddress linked_to;
-    std::string linked_run_id;  // It is empty until this process has replicated from the source.
     bool has_held_lease = false;
     bool accepts_source = false;
     bool is_detached = false;      // until the source has been examined

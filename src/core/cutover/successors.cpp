@@ -39,13 +39,16 @@ std::string primary_of(const Report& report, const Reports& reports) {
 }
 
 // The old primary appended each write before it sent it. Its file has no version, but it has all that another file can have.
+// Its dump may be of a later history, but a restart from a dump continues the offset.
 Entry old_primary_with_newer_file(const Report& follower, const Reports& reports,
                                   const HasAddress& has_address) {
   if (!has_address || follower.lag || follower.reached != Stage::none || follower.copy == CopyKind::withheld)
     return nullptr;
   const auto found = std::ranges::find_if(reports, [&](const auto& entry) {
     const auto& [node, report] = entry;
-    return report.copy == CopyKind::append_only && report.key_count * 2 >= follower.key_count &&
+    const bool is_later =
+        report.copy == CopyKind::ordinary && report.version.offset > follower.version.offset;
+    return (is_later || report.copy == CopyKind::append_only) && report.key_count * 2 >= follower.key_count &&
            has_address(node, follower.primary);
   });
   return found == reports.end() ? nullptr : &*found;
@@ -92,6 +95,18 @@ void add_unplaced_copies(const Reports& reports, const std::vector<FollowedShard
   }
 }
 
+// The source may have failed over to a server that got the module only afterwards. A set does not report the slots of its keys.
+Entry unplaced_member_with_more_keys(const Report& successor, const Reports& reports) {
+  const auto found = std::ranges::find_if(reports, [&](const auto& entry) {
+    const auto& other = entry.second;
+    const bool overlaps = other.with_keys.none() || (other.with_keys & successor.with_keys).any();
+    return primary_of(other, reports).empty() && !other.follower && overlaps &&
+           other.key_count > successor.key_count;
+  });
+  return found == reports.end() || successor.is_linked || successor.reached != Stage::none ? nullptr
+                                                                                           : &*found;
+}
+
 // A primary that has answered a moment ago will say which slots it has.
 bool is_in_touch(const Report& report) { return report.is_linked && report.lag && *report.lag < seconds(1); }
 
@@ -108,21 +123,21 @@ std::optional<NodeId> replica_with_newer_copy(const Reports& reports) {
   return std::nullopt;
 }
 
-const source::NativeServer* native_replica_with_newer_copy(const std::vector<source::NativeServer>& replicas,
-                                                           const Reports& reports) {
+const source::NativeServer* native_server_with_newer_copy(const std::vector<source::NativeServer>& servers,
+                                                          const Reports& reports) {
   const source::NativeServer* newest = nullptr;
-  for (const auto& replica : replicas) {
-    const auto position = source::stream_position(replica.history, replica.offset);
+  for (const auto& server : servers) {
+    const auto position = source::stream_position(server.history, server.offset);
     // A replica without the module has copied the source that a follower refuses.
     const auto is_as_good = [&](const Reports::value_type& entry) {
       const auto& report = entry.second;
       return has_reached(report.version, position) ||
              (report.copy == CopyKind::withheld && report.version.history != position.history &&
-              parse_address(report.primary) == replica.primary);
+              server.primary && parse_address(report.primary) == server.primary);
     };
-    if (replica.keys == 0 || std::ranges::any_of(reports, is_as_good) || !VSWIM_RULE(cutover_native_copy))
+    if (server.keys == 0 || std::ranges::any_of(reports, is_as_good) || !VSWIM_RULE(cutover_native_copy))
       continue;
-    if (newest == nullptr || replica.offset > newest->offset) newest = &replica;
+    if (newest == nullptr || server.offset > newest->offset) newest = &server;
   }
   return newest;
 }
@@ -169,6 +184,8 @@ Successors choose_successors(const Reports& reports, const std::vector<FollowedS
     const auto& [node, report] = *choice.best;
     result.divided |= with_keys & report.with_keys & unserved;
     with_keys |= report.with_keys;
+    if (const auto other = unplaced_member_with_more_keys(report, reports))
+      result.doubt = {node, other->first};
     if (choice.assigned.any() || choice.listed.none()) result.shards[node] = {primary, choice.assigned};
   }
   return result;

@@ -19,13 +19,17 @@ struct Successors {
   std::map<NodeId, FollowedShard> shards;
   SlotSet divided;       // More than one successor has keys of these slots.
   SlotSet without_copy;  // No successor gets these slots.
+  struct Doubt {
+    NodeId successor, other;  // The other one has more keys, and a history that cannot be compared.
+  };
+  std::optional<Doubt> doubt{};
 };
 
 // Finds a replica whose follower has restarted with less than it, or has been emptied by a full sync that failed.
 std::optional<NodeId> replica_with_newer_copy(const Reports& reports);
-// Finds the most advanced of the source's own replicas that may have writes which no member has. It is null if there is none.
-const source::NativeServer* native_replica_with_newer_copy(const std::vector<source::NativeServer>& replicas,
-                                                           const Reports& reports);
+// Finds the most advanced of the source's own servers that may have writes which no member has. It is null if there is none.
+const source::NativeServer* native_server_with_newer_copy(const std::vector<source::NativeServer>& servers,
+                                                          const Reports& reports);
 
 // Copies of the same shard are ranked as in a failover. The source may have moved slots after it last described itself, so a slot
 // goes to the follower that has its keys. `source_shards` is the newest topology that the coordinator has, and may be empty.

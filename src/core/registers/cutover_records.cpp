@@ -36,7 +36,8 @@ std::string record_text(const SourceRecord& record) {
          (record.followed ? followed_fields(*record.followed) : "") +
          (record.has_rejected_writes ? " rejected=1" : "") + " refused=" + record.refused_history +
          " retired=" + addresses_text(record.retired) + (record.has_served ? " served=1" : "") +
-         " generation=" + std::to_string(record.generation) + " unfenced=" + addresses_text(record.unfenced);
+         " generation=" + std::to_string(record.generation) + " unfenced=" + addresses_text(record.unfenced) +
+         " run=" + record.run_id;
 }
 
 SourceRecord parse_source_record(std::string_view text) {
@@ -50,7 +51,8 @@ SourceRecord parse_source_record(std::string_view text) {
           addresses("retired"),
           field_of(text, "served") == "1",
           parse_number(field_of(text, "generation"), UINT32_MAX).value_or(0),
-          addresses("unfenced")};
+          addresses("unfenced"),
+          std::string(field_of(text, "run"))};
 }
 
 std::string followed_fields(const FollowedShard& followed) {

@@ -39,6 +39,7 @@ struct SourceRecord {
   // A takeover makes this one higher than that of the source. It shows which of two clusters has replaced the other one last.
   std::uint64_t generation = 0;
   std::vector<ServerAddress> unfenced{};  // all servers of the source that were known at a forced cutover
+  std::string run_id{};                   // of the process from which the follower has last replicated
   friend bool operator==(const SourceRecord&, const SourceRecord&) = default;
 };
 
@@ -46,7 +47,7 @@ struct SourceRecord {
 std::string record_text(const CutoverRecord& record);
 std::optional<CutoverRecord> parse_cutover_record(std::string_view text);
 // "primary=10.0.0.1:7001 slots=0-5460 servers=10.0.0.1:7001,10.0.0.2:7001 rejected=1 refused=ID retired=10.0.0.1:7001 served=1
-// generation=2 unfenced=10.0.0.2:7001", where every field is optional
+// generation=2 unfenced=10.0.0.2:7001 run=ID", where every field is optional
 std::string record_text(const SourceRecord& record);
 SourceRecord parse_source_record(std::string_view text);
 

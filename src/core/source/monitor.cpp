@@ -128,6 +128,11 @@ void Monitor::finish_round(Instant now) {
   source_is_gone_ = !topology_ && std::ranges::all_of(round_->settings.servers, is_empty_peer);
   std::erase_if(peers_, [&](const auto& peer) { return round_began_ > peer.second.seen_at + peer_lifetime; });
   native_servers_ = std::move(round_->native_servers);
+  for (const auto& server : native_servers_) {
+    if (!server.primary && server.history == round_->settings.history && topology_ &&
+        topology_->nodes.empty() && topology_->shards.front().history != server.history)
+      last_informant_ = server.address;
+  }
   completed_round_began_ = round_began_;
   round_.reset();
   ++completed_rounds_;
@@ -215,7 +220,8 @@ void Monitor::on_primary(const ServerAddress& server, const ServerResponse& resp
   }
 }
 
-// A cluster lists the replicas of a primary that is down. A standalone primary knows neither its rivals nor its former replicas.
+// The primaries name their replicas. That is not enough if one of them is down, because its follower may have taken over, or for
+// a standalone primary, which may have a rival.
 std::set<ServerAddress> Monitor::other_servers() const {
   const auto& topology = *round_->topology;
   std::set<ServerAddress> servers;
@@ -228,12 +234,14 @@ std::set<ServerAddress> Monitor::other_servers() const {
   for (const auto& shard : topology.shards) {
     if (shard.answers) std::ranges::for_each(shard.replicas, add);
   }
+  if (!topology.nodes.empty() &&
+      (topology.runs_module || std::ranges::all_of(topology.shards, &Shard::answers)))
+    return servers;
   for (const auto& node : topology.nodes) {
-    const auto* shard = node.is_alive && !topology.runs_module ? topology.with_id(node.primary_id) : nullptr;
+    const auto* shard = node.is_alive ? topology.with_id(node.primary_id) : nullptr;
     if (const auto address = parse_address(node.address); address && shard != nullptr && !shard->answers)
       add(*address);
   }
-  if (!topology.nodes.empty()) return servers;
   // Each silent server delays the round by a timeout, so they take turns.
   const auto& listed = round_->settings.servers;
   for (std::size_t i = 0; i < listed.size(); ++i) {

@@ -25,6 +25,8 @@ class Monitor {
     std::vector<ServerAddress> servers;  // of the source
     NodeId self;
     std::string cluster_name;
+    std::string
+        history{};  // of this server's data. Of two standalone primaries, the one that has it is preferred.
   };
 
   struct Peer {

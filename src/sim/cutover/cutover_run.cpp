@@ -111,6 +111,21 @@ class CutoverRun {
     }
   }
 
+  void restart_some_members() {
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (rng_.chance(400'000)) cluster_.restart(index);
+    }
+  }
+
+  void restart_source_cleanly() {
+    for (auto& server : source_.servers()) {
+      if (!server.engine) continue;
+      source_.stop(server);
+      source_.start(server);
+    }
+    cluster_.run_for(time_to_settle);
+  }
+
   void repair_standby() {
     cluster_.heal();
     cluster_.network().set_weather({});
@@ -250,9 +265,7 @@ class CutoverRun {
     cluster_.heal();
     for (NodeIndex index = 0; index < cluster_.size(); ++index) cut_from_source(index);
     cluster_.run_for(seconds(1));
-    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
-      if (rng_.chance(400'000)) cluster_.restart(index);
-    }
+    restart_some_members();
     cluster_.run_for(time_to_settle);
     const auto newest = clients_.newest_at_followers();
     clients_.allow_two_writers(true);
@@ -277,7 +290,9 @@ class CutoverRun {
     for (const auto& server : source_.servers()) {
       if (has_dumps && server.engine) dumps[server.id] = server.engine->image();
     }
+    if (rng_.chance(500'000)) restart_source_cleanly();  // The dumps are then of an earlier history.
     const auto written_once = write_new_keys();
+    restart_some_members();
     tell(has_dumps ? "restarts the source from old dumps" : "restarts the source without its data");
     for (auto& server : source_.servers()) {
       source_.stop(server);
@@ -316,7 +331,7 @@ class CutoverRun {
     if (!crash_without_loss(old)) return;
     cluster_.heal();
     run_up_to(rng_.chance(500'000) ? 1 : 5'000);
-    if (force_takeover().find("is a replica without this module") != std::string::npos) {
+    if (force_takeover().find("does not run this module") != std::string::npos) {
       source_.fail_over(old.shard, true);
       if (become_ready()) take_over_in_order();
     } else if (expect("the forced takeover completes", [&] { return serves_everything(); })) {
@@ -354,9 +369,7 @@ class CutoverRun {
 
   void take_over_from_outdated_source(const CutoverClients::Values& written_once) {
     cluster_.run_for(time_to_settle);
-    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
-      if (rng_.chance(400'000)) cluster_.restart(index);
-    }
+    restart_some_members();
     cluster_.run_for(time_to_settle);
     for (auto& server : source_.servers()) source_.stop(server);
     run_up_to(3'000);

@@ -123,8 +123,8 @@ TEST_CASE("a server that never saw the source takes over a shard only if no foll
 TEST_CASE("a native replica is named unless a member has all of its writes") {
   Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")}};
   const auto is_named = [&](const char* history, std::uint64_t offset, std::uint64_t keys = 1) {
-    return native_replica_with_newer_copy({{{"r", 1}, ServerAddress{"a", 1}, "run", history, offset, keys}},
-                                          reports) != nullptr;
+    return native_server_with_newer_copy({{{"r", 1}, ServerAddress{"a", 1}, "run", history, offset, keys}},
+                                         reports) != nullptr;
   };
   CHECK_FALSE(is_named("history", 5));
   CHECK(is_named("history", 6));

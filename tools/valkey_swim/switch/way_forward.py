@@ -35,6 +35,8 @@ def advise_forward(deployment: Deployment, set_requested: bool, program: str) ->
         return next_step(f"restart the old primaries with the module: {list_addresses(old)}\n"
                          "Keep the lines for passwords that were printed for them before.\n"
                          + configuration(deployment, as_set))
+    if unlinked := [server for server in members if server.replication.get("master_link_status") == "down"]:
+        return next_step(f"wait until these replicas have a link, and restart any that gets none: {list_addresses(unlinked)}")
     if advice := move_spare_replica(members[0].nodes):
         return advice
     return Advice(Outcome.DONE, "Done: every server runs the module, and the cluster serves every slot.")
@@ -53,10 +55,9 @@ def bring_source_back(deployment: Deployment) -> Advice | None:
         f"start the old primaries as they were, without the module{': ' if gone else '.'}{list_addresses(gone)}\n"
         "They need their data files, and get the module only after the takeover. Do not start one that has neither an "
         "append-only file nor a dump from its shutdown, because it would serve old data. For such a primary, or one that is "
-        "lost for good, run SWIM.FOLLOW TAKEOVER FORCE at a follower, which continues with the newest copy of any follower, or "
-        "names a replica without the module that you have to promote first. "
-        "If that primary is only cut off, both take writes until the follower reaches it, and those of the old primary are "
-        "lost.\n"
+        "lost for good, give the module to a replica of every other primary, and run SWIM.FOLLOW TAKEOVER FORCE at a follower. "
+        "That continues with the newest copy of any follower, or names a replica that you have to promote first. If that "
+        "primary is only cut off, both take writes until the follower reaches it, and those of the old primary are lost.\n"
         "Do not do this if other servers have already taken over: name one of those, and add them to swim.follow here."
     )
 
@@ -86,7 +87,7 @@ def take_over_or_wait(deployment: Deployment, program: str) -> Advice:
                          "First give the old primaries their new configuration. If one is restarted without the module after "
                          f"the takeover, it may accept writes that are then lost.{notes}")
     missing = dict.fromkeys(text for server in followers for text in server.follow_report["missing"])
-    missing |= dict.fromkeys(f"{server.address} has not yet joined the servers that have taken over"
+    missing |= dict.fromkeys(f"{server.address} has not joined the new primaries. If that lasts, its log says why"
                              for server in followers if server.follow_report["state"] == "here")
     return next_step("wait until all is ready. Missing:\n  " + "\n  ".join(missing))
 
