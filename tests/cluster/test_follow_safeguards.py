@@ -184,6 +184,9 @@ def test_a_follower_returns_to_the_successor_and_never_announces_the_replaced_pr
     check(str(old.port) not in str(named), f"the Sentinel port names {named}")
     successor.cont()
     wait_until(lambda: follows(follower, successor), "the successor is followed again")
+    wait_until(lambda: not is_saving(follower), "it can shut down")
+    migrate(follower)
+    check(follows(follower, successor), "the successor is followed after a restart")
 
 
 def test_a_new_follower_waits_while_the_source_has_two_primaries():
@@ -429,8 +432,10 @@ def test_the_old_primary_keeps_its_data_when_the_new_one_has_crashed(has_restart
         wait_ready([new])
     equal(command_takeover(new), "OK", "the takeover")
     new.kill()
+    new.config["swim.lease-ttl-ms"] = old.config["swim.lease-ttl-ms"] = 3000  # The two meet before the new one serves again.
     new.start()
-    wait_until(lambda: new.role() == "master", "the new primary resumes from its dump")
+    if not has_restarted:
+        wait_until(lambda: new.role() == "master", "the new primary resumes from its dump")
     restart_with_module(old)
     wait_for_log(old, "has restarted with an older copy")
     equal(old.call("DBSIZE"), 200, "the keys of the old primary")

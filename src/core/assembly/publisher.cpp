@@ -51,7 +51,7 @@ std::map<std::string, std::string> Publisher::registers_without_slots() const {
   info.compares_versions = true;
   info.loads_files = engine_.loading;
   if (local_.primary_here) info.origin = engine_.origin;
-  info.resumed = local_.primary_here && parts_.cutover.takeover.resumed_from_file();
+  info.resumed = parts_.cutover.takeover.resumed_from_file();
   info.deaf = local_.is_deaf();
   std::map<std::string, std::string> registers{{key_text(NodeInfoKey{local_.self()}), node_info_text(info)}};
   if (!local_.primary_here) return registers;

@@ -4,6 +4,15 @@
 
 namespace vswim::core::cutover {
 
+namespace {
+
+std::optional<ServerAddress> recorded_primary(const LocalNode& local) {
+  const auto* record = source_record(local);
+  return record != nullptr && record->followed ? std::optional(record->followed->primary) : std::nullopt;
+}
+
+}  // namespace
+
 // The log has the slots a moment before their old primary is closed.
 bool Following::shard_may_serve() const {
   const auto* record = cutover_record(local_);
@@ -72,7 +81,7 @@ void Following::update_progress() {
 
 bool Following::step_monitor() {
   const source::Monitor::Settings settings{source_servers(), local_.self(), settings_.cluster_name,
-                                           engine_.history};
+                                           recorded_primary(local_)};
   for (auto& request : s_.monitor.step(now_, settings, client_.last_id())) out_.request(std::move(request));
   clock_.wake_at(s_.monitor.next_deadline());
   const bool has_news =
@@ -174,12 +183,13 @@ std::optional<ServerAddress> Following::rival_primary() const {
 }
 
 bool Following::has_followed_another_than(const source::Shard& shard) const {
-  const auto* record = source_record(local_);
-  return record != nullptr && record->followed && shard.primary != record->followed->primary;
+  return recorded_primary(local_).value_or(shard.primary) != shard.primary;
 }
 
 bool Following::has_to_choose_primary() const {
-  return rival_primary() && !has_copy_of(topology()->shards.front());
+  if (!rival_primary()) return false;
+  const auto& shard = topology()->shards.front();
+  return !has_copy_of(shard) && recorded_primary(local_) != shard.primary;
 }
 
 std::optional<FollowedShard> Following::last_followed() const {

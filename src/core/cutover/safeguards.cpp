@@ -137,6 +137,7 @@ std::string Safeguards::refused_history() const {
 std::string Safeguards::why_source_is_refused() const {
   const auto* shard = following_.followed_shard();
   if (shard == nullptr || engine_.link_up || accepts_any_source() || !would_lose_data(*shard)) return "";
+  if (following_.has_to_choose_primary()) return "";  // It may not be this one that it has to follow.
   if (has_served(local_))
     return "the follower of " + shard->primary.text() +
            " has been a primary, and may have writes that are missing there. Save them, and then run "
@@ -188,6 +189,8 @@ bool Safeguards::keeps_newer_copy(const ShardId& place) {
   const auto* theirs = primary ? view_.info(*primary) : nullptr;
   // Its version is not known yet. Before the cutover a shard publishes no primary, and there is nothing to protect.
   if (theirs == nullptr) return local_.cluster_has_slots() && !unserved_slots(local_).all();
+  const bool is_restarting = !view_.is_alive(*primary) || (theirs->resumed && !theirs->origin.known());
+  if (is_restarting) return engine_.keys > 0;
   // A server that restarts from its dump begins a new history, but continues its offset.
   const bool is_comparable =
       engine_.history == theirs->origin.history || (copy_.is_as_loaded() && !engine_.loaded_of);

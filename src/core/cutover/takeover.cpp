@@ -263,6 +263,7 @@ void Takeover::reset() {
 }
 
 bool Takeover::resumed_from_file() const {
+  if (!local_.primary_here) return !settings_.follow.empty() && copy_.is_as_loaded();
   const bool has_every_write = machine_.has_final_copy() && s_.loss.empty();
   return !settings_.follow.empty() && !has_every_write && engine_.loaded.known() &&
          engine_.origin.history == engine_.loaded.history && engine_.origin.offset == engine_.loaded.offset;

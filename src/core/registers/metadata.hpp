@@ -61,7 +61,8 @@ struct NodeInfo {
   ShardId brought_from{};             // whose they are, if that is known
   bool loads_files = false;           // It has just started, and is loading its dump or append-only file.
   DataVersion origin{};               // of a primary: the version that it had when it became the primary
-  bool resumed = false;  // It has swim.follow, and became the primary with just the files that it had loaded.
+  // It has swim.follow, and became the primary with just the files that it had loaded. Without an origin, it may yet do so.
+  bool resumed = false;
   std::uint16_t sentinel_port = 0;
   std::uint64_t loaded_reign = 0;  // while it has only what it loaded (EngineReport)
   std::vector<std::string> modules{}, modules_in_cluster{};  // as in Settings; older releases tell of none

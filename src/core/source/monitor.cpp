@@ -129,9 +129,7 @@ void Monitor::finish_round(Instant now) {
   std::erase_if(peers_, [&](const auto& peer) { return round_began_ > peer.second.seen_at + peer_lifetime; });
   native_servers_ = std::move(round_->native_servers);
   for (const auto& server : native_servers_) {
-    if (!server.primary && server.history == round_->settings.history && topology_ &&
-        topology_->nodes.empty() && topology_->shards.front().history != server.history)
-      last_informant_ = server.address;
+    if (!server.primary && server.address == round_->settings.last_followed) last_informant_ = server.address;
   }
   completed_round_began_ = round_began_;
   round_.reset();

@@ -25,8 +25,7 @@ class Monitor {
     std::vector<ServerAddress> servers;  // of the source
     NodeId self;
     std::string cluster_name;
-    std::string
-        history{};  // of this server's data. Of two standalone primaries, the one that has it is preferred.
+    std::optional<ServerAddress> last_followed{};  // It is preferred to another standalone primary.
   };
 
   struct Peer {

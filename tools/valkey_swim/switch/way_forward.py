@@ -35,11 +35,17 @@ def advise_forward(deployment: Deployment, set_requested: bool, program: str) ->
         return next_step(f"restart the old primaries with the module: {list_addresses(old)}\n"
                          "Keep the lines for passwords that were printed for them before.\n"
                          + configuration(deployment, as_set))
-    if unlinked := [server for server in members if server.replication.get("master_link_status") == "down"]:
+    if unlinked := list(filter(lacks_link, members)):
         return next_step(f"wait until these replicas have a link, and restart any that gets none: {list_addresses(unlinked)}")
     if advice := move_spare_replica(members[0].nodes):
         return advice
     return Advice(Outcome.DONE, "Done: every server runs the module, and the cluster serves every slot.")
+
+
+def lacks_link(member: Server) -> bool:
+    """A cluster may have primaries without slots, but a set may not."""
+    is_replica = not member.has_slots if member.standalone else not member.is_primary
+    return is_replica and member.replication.get("master_link_status") != "up"
 
 
 def bring_source_back(deployment: Deployment) -> Advice | None:
