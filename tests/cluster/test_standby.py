@@ -2,6 +2,7 @@
 """A standby cluster tracks its source, can be promoted without it, and can fail back."""
 import concurrent.futures
 import json
+import shutil
 import signal
 
 import pytest
@@ -71,6 +72,17 @@ def test_servers_that_start_together_follow_one_shard_each():
     source = source_cluster(3)
     standby = standby_of(source, 3)
     equal(key_counts(standby), key_counts(source), "the numbers of keys")
+
+
+def test_a_standby_may_start_with_a_dump_of_a_source_that_never_had_a_replica():
+    source = native_source(1, {"cluster-enabled": "no"})
+    source[0].call("SET", "old", 1)
+    source[0].call("SAVE")
+    source[0].call("SET", "new", 1)
+    (follower,) = Cluster(1, config=ON_DISK | {"swim.follow": list_of(source)})
+    shutil.copy(source[0].folder / "dump.rdb", follower.folder)
+    follower.start()
+    wait_until(lambda: follower.call("DBSIZE") == 2, "the follower has both keys")
 
 
 def test_a_newcomer_gets_its_copy_from_the_follower():

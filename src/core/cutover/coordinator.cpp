@@ -20,24 +20,20 @@ Stage stage_after(Stage stage) { return stage == Stage::prepared ? Stage::paused
 
 constexpr const char* how_to_serve_unplaced_keys =
     "make sure that the source stays down, run SWIM.FOLLOW END at every server, give each shard its former "
-    "slots with "
-    "CLUSTER ADDSLOTSRANGE, and restart the other servers";
+    "slots with CLUSTER ADDSLOTSRANGE, and restart the other servers";
 
 std::string native_copy_text(const source::NativeServer& server) {
   return "ERR nothing has changed: " + server.address.text() + " does not run this module, and its " +
          std::to_string(server.keys) +
          " keys may include writes that no server here has. To keep them, migrate from that server; if it is "
-         "a replica, first "
-         "promote it with CLUSTER FAILOVER TAKEOVER, or with REPLICAOF NO ONE outside a cluster. To discard "
-         "them, stop it and "
-         "repeat this command";
+         "a replica, first promote it with CLUSTER FAILOVER TAKEOVER, or with REPLICAOF NO ONE outside a "
+         "cluster. To discard them, stop it and repeat this command";
 }
 
 std::string doubt_text(const std::string& successor, const std::string& other) {
   return "ERR nothing has changed: " + other + " has more keys than " + successor +
          ", and it is not known which copy is newer. To discard the first copy, stop its server and repeat "
-         "this command. To "
-         "serve it, " +
+         "this command. To serve it, " +
          how_to_serve_unplaced_keys;
 }
 

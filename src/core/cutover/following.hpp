@@ -39,8 +39,8 @@ class Following : Component {
   const source::Shard* followed_shard() const;  // the one whose data this server has, or null
   std::optional<FollowedShard> last_followed() const;  // from the topology, or else from the log
   bool source_is_this_cluster() const;
-  std::vector<source::NativeServer> unfollowed_servers()
-      const;  // Their data does not come from a primary that answers.
+  // Servers without the module whose data does not come from a primary that answers.
+  std::vector<source::NativeServer> unfollowed_servers() const;
   std::optional<ServerAddress> rival_primary() const;  // of a standalone source
 
   // ---- this server ----
@@ -50,8 +50,8 @@ class Following : Component {
   bool leads_shard() const;
   bool has_copy_of(const source::Shard& shard) const;
   bool has_followed_another_than(const source::Shard& shard) const;
-  bool has_to_choose_primary()
-      const;  // The source has two, and this server's data does not show which is right.
+  // The source has two primaries, and nothing shows that the one in the topology is this server's.
+  bool has_to_choose_primary() const;
   std::optional<ServerAddress> primary_to_follow() const;
   bool has_final_copy() const {
     return machine_.has_final_copy();

@@ -47,7 +47,8 @@ bool Safeguards::may_be_outdated(const source::Shard& shard) const {
   if (shard.has_append_only_file) return false;
   const auto* record = source_record(local_);
   if (record != nullptr && !record->run_id.empty()) return shard.run_id != record->run_id;
-  return shard.continues(engine_.history) || shard.offset < engine_.offset;
+  // A replica that has loaded a dump without an offset reports 1.
+  return shard.continues(engine_.history) || std::max<std::uint64_t>(shard.offset, 1) < engine_.offset;
 }
 
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
@@ -187,10 +188,12 @@ bool Safeguards::has_rejected_writes() const {
 bool Safeguards::keeps_newer_copy(const ShardId& place) {
   const auto primary = view_.primary_of(place);
   const auto* theirs = primary ? view_.info(*primary) : nullptr;
+  const auto is_restarting = [&] {
+    return !view_.is_alive(*primary) || (theirs->resumed && !theirs->origin.known());
+  };
   // Its version is not known yet. Before the cutover a shard publishes no primary, and there is nothing to protect.
-  if (theirs == nullptr) return local_.cluster_has_slots() && !unserved_slots(local_).all();
-  const bool is_restarting = !view_.is_alive(*primary) || (theirs->resumed && !theirs->origin.known());
-  if (is_restarting) return engine_.keys > 0;
+  if (theirs == nullptr || (engine_.keys > 0 && is_restarting()))
+    return local_.cluster_has_slots() && !unserved_slots(local_).all();
   // A server that restarts from its dump begins a new history, but continues its offset.
   const bool is_comparable =
       engine_.history == theirs->origin.history || (copy_.is_as_loaded() && !engine_.loaded_of);

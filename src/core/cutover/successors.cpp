@@ -46,8 +46,8 @@ Entry old_primary_with_newer_file(const Report& follower, const Reports& reports
     return nullptr;
   const auto found = std::ranges::find_if(reports, [&](const auto& entry) {
     const auto& [node, report] = entry;
-    const bool is_later =
-        report.copy == CopyKind::ordinary && report.version.offset > follower.version.offset;
+    const bool is_later = report.copy == CopyKind::ordinary && follower.version.known() &&
+                          report.version.offset > follower.version.offset;
     return (is_later || report.copy == CopyKind::append_only) && report.key_count * 2 >= follower.key_count &&
            has_address(node, follower.primary);
   });
