@@ -1,7 +1,7 @@
 #include "core/cutover/recorder.hpp"
 
+#include "base/text.hpp"
 #include "core/node/source_records.hpp"
-#include "core/registers/metadata.hpp"
 
 namespace vswim::core::cutover {
 
