@@ -435,9 +435,11 @@ def test_a_replica_whose_append_only_file_has_missed_writes_waits_for_a_remote_c
         wait_until(lambda: primary.call("SET", "older", "value"), "a write")
         cluster.wait_replicated()
         cluster.wait_on_disk()
+        revision = info(primary)["swim_log_revision"]
         for replica in replicas:
             replica.kill()
         wait_until(lambda: primary.call("SET", "key", "value"), "a write without the replicas at home")
+        wait_until(lambda: info(primary)["swim_log_revision"] != revision, "the shard log records that they have missed a write")
         wait_until(lambda: remote.call("DBSIZE") == 2, "the remote replica has the write")
         cluster.cut()
         primary.lose()
