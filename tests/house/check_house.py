@@ -197,6 +197,8 @@ def check_document(root, path, text, names):
     for m in re.finditer(NAMED_FILE, text):
         if m[1] not in ends:
             yield line_of(text, m.start()), "dead link", f"there is no file {m[1]}"
+    for m in re.finditer(r"\S.*```", text):
+        yield line_of(text, m.start()), "broken code block", "a code fence must start its line"
     for block in re.finditer(r"^```\n(.*?)^```", text, re.S | re.M):
         for m in re.finditer(PROGRAM, block[1], re.M):
             programs = [name for name in names if name == m[1] or name.endswith("/" + m[1])]

@@ -84,6 +84,7 @@ FAILS = [
     ("dead link", "docs/a.md", "![a picture](plots/none.png)\n"),
     ("dead link", "docs/a.md", "it is kept by `core/none.cpp`\n"),
     ("dead command", "docs/a.md", "```\nA=1 tests/none.py --all\n```\n"),
+    ("broken code block", "docs/a.md", "Add this line: ``` port 7000 ```\n"),
     ("machine path", "docs/a.md", f"see {MACHINE}\n"),
     ("machine path", "tools/a", f'cd "{MACHINE}"\n'),
     ("package host", "tools/a", f"curl {HOST}\n"),
