@@ -22,6 +22,7 @@ import json
 import os
 import pathlib
 import re
+import signal
 import statistics
 import subprocess
 import sys
@@ -199,9 +200,10 @@ class Measured:
         for _ in range(count):
             primary, replica = self.primaries.pop(), self.replicas.pop()
             victim, successor = primary.id(), replica.id()
-            primary.kill()
             killed = time.monotonic()
+            primary.signal(signal.SIGKILL)  # The replica may be promoted before the process has finished exiting.
             promoted = self.until(killed, lambda: replica.role() == "master")
+            primary.wait_exit()
             waiting = [s for s in self.servers if s.alive()]
             last = self.until(killed, lambda: self.all_know(waiting, victim, successor)) if promoted else None
             done.append({"promoted_s": promoted, "last_knows_s": last})
