@@ -19,8 +19,9 @@ import types
 
 from failover import machine
 from hot_path import positive, private_bytes, servers
-from idle import above, threads
+from idle import above
 from tables import table
+from thread_times import since, so_far
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/cluster"))
 
@@ -58,15 +59,15 @@ def at_rest(sides, seconds):
     ours = sides["set"]()
     arbiter = restarted_with_keeper(ours.third)
     stock = sides["stock"]()
-    processes = {"set": arbiter, "stock": [stock.third]}
+    processes = {"set": [one.pid for one in arbiter], "stock": [stock.third.pid]}
     for watched in (ours, stock):
         watched.settled()
-    before = {side: threads(own) for side, own in processes.items()}
+    before = {side: so_far(own) for side, own in processes.items()}
     time.sleep(seconds)
     for side, own in processes.items():
         yield {
-            "side": side, "processes": len(own), "private_mb": round(sum(private_bytes(one.pid) for one in own) / 1e6, 1),
-            "cpu_s_a_minute": round(above(before[side], threads(own), 1, seconds)["cpu_s"], 3),
+            "side": side, "processes": len(own), "private_mb": round(sum(map(private_bytes, own)) / 1e6, 1),
+            "cpu_s_a_minute": round(above(since(before[side], own), 1, seconds)["cpu_s"], 3),
         }  # fmt: skip
     end_servers()
 
