@@ -12,7 +12,7 @@ These parts only count, and can run beside other work:
   kills        the failovers that leave home, beside the same servers without swim.region
   partitions   the failed writes at home and the oldest answer of a remote replica, beside a replica without a bound
 
-Each part replaces its own entry in the result file as soon as it ends. The exit status is 1 if a target was missed.
+Each part replaces its own entry in the result file as soon as it ends. The exit status is 3 if a target was missed.
 """
 import argparse
 import concurrent.futures
@@ -342,7 +342,8 @@ def main() -> None:
         print_logs()
         raise
     if missed:
-        sys.exit(f"missed targets: {', '.join(missed)}")
+        say(f"missed targets: {', '.join(missed)}")
+        sys.exit(3)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Prints the tables of docs/benchmarks.md and bench/profiles.md that are generated from bench/results. There, NAME.json is the
-JSON output of bench/NAME.py.
+"""Prints the tables of README.md, docs/benchmarks.md and bench/profiles.md. They are generated from the results that
+bench/record.py has stored in bench/results.
 
 usage: bench/tables.py [--write]
   --write   updates the pages instead, replacing each table that has the same header row
@@ -52,12 +52,26 @@ def table(*rows):
     return "\n".join([head, "|---" * len(rows[0]) + "|", *body])
 
 
+def span(values: list[float]) -> str:
+    return " to ".join(dict.fromkeys((short(min(values)), short(max(values)))))
+
+
+def typical(values: list[float]) -> str:
+    return f"{short(statistics.median(values))} ({short(max(values))})"
+
+
+def outage(writer: dict) -> str:
+    return typical(writer["outage_s"]) if writer["max_s"] else "no failover"
+
+
+def failovers(*names: str) -> dict[tuple[str, int, bool], list[dict]]:
+    """Returns the writers of each run, by its cause, its heap and whether it is native."""
+    runs = [run for name in names for run in results(name)["runs"]]
+    return {(run["cause"], run["heap_mb"], run["mode"].startswith("native")): run["writers"] for run in runs}
+
+
 def failover():
-    runs = {(run["cause"], run["heap_mb"], run["mode"][:6] == "native"): run["writers"] for run in results("failover")["runs"]}
-
-    def outage(writer):
-        return f"{short(writer['median_s'])} ({short(writer['max_s'])})" if writer["max_s"] else "no failover"
-
+    runs = failovers("failover", "failover_large", "failover_causes")
     rows = [
         [text, *(outage(runs[*cause, native][patience]) for patience in (0, 1) for native in (False, True))]
         for cause, text in CAUSES.items()
@@ -66,20 +80,36 @@ def failover():
     return table(head, *rows)
 
 
+def sidecar() -> str:
+    runs = failovers("failover_sidecar", "failover_sidecar_large")
+    rows = [
+        [text, *(outage(runs[cause, heap_mb, False][-1]) for cause in ("container", "sidecar"))]
+        for text, heap_mb in (("little data", 0), ("4 GiB of data", 4096))
+    ]
+    return table(["the primary has", "without a sidecar", "with a sidecar"], *rows)
+
+
+def leases() -> str:
+    def row(text: str, condition: str, value: Callable[[dict], object]) -> list[object]:
+        return [text, *(value(run) for run in results("lease_ttl")["runs"] if run["condition"] == condition)]
+
+    return table(
+        row("`swim.lease-ttl-ms`", "idle", lambda run: run["lease_ms"]),
+        row("outage when a primary is cut off, s", "isolated", outage),
+        row("messages per second, per server", "idle", lambda run: round(run["packets_per_node_s"])),
+        row("total CPU seconds per minute, per server", "idle", lambda run: short(run["cpu_s_per_node_minute"])),
+        row("lapses on an idle machine", "idle", lambda run: run["lapses"]),
+        row("lapses with 25 CPU-bound processes per core", "busy", lambda run: run["lapses"]),
+        row("lapses while primaries continuously save 1 GiB", "save", lambda run: run["lapses"]),
+    )
+
+
 def commands():
     rows = {}
-    for row in results("hot_path")["rows"]:
+    for row in results("hot_path")["rows"] + results("hot_path_set")["rows"]:
         native, module = (row[which]["ns"] / 1000 for which in ("native", "module"))
         rows.setdefault(row["command"], []).append(f"{native:.1f} / {module:.1f} ({row['module']['ratio']:.2f})")
-    head = ["request", "8.0", "8.0, pipelined", "9.1", "9.1, pipelined"]
-    return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
-
-
-def transactions() -> str:
-    rows: dict[str, list[str]] = {}
-    for timed, counted in zip(results("transactions")["rows"], results("transaction_instructions")["rows"], strict=True):
-        rows.setdefault(timed["command"], []).append(f"{timed['module']['ratio']:.2f} ({counted['module']['ratio']:.2f})")
-    head = ["transaction", "8.0", "8.0, pipelined", "9.1", "9.1, pipelined"]
+    head = ["request", "8.0", "8.0, pipelined", "9.1", "9.1, pipelined", "9.1, a set", "9.1, a set, pipelined"]
     return table(head, *([REQUESTS[command], *cells] for command, cells in rows.items()))
 
 
@@ -170,13 +200,11 @@ def servers():
 
 
 def sizes():
-    largest = {row["operation"]: row for row in results("sizes")["rows"]}  # the last of each
-    del largest["reshard"]  # it has a table of its own
     rows = [
         [f"{spaced(row['size'])} {row['of']}"]
         + [f"{write(row['native'][key])} / {write(row['module'][key])}"
            for key, write in (("seconds", short), ("others_ms", "{:.0f}".format), ("mb", "{:.0f}".format))]
-        for row in largest.values()
+        for row in results("sizes")["rows"]
     ]  # fmt: skip
     return table(["operation", "duration, s", "longest latency of other clients, ms", "extra memory, MB"], *rows)
 
@@ -213,10 +241,193 @@ def kills() -> str:
     return table(["what fails at the same time", "valkey-swim", "native"], *rows)
 
 
+def switch() -> str:
+    runs = results("switch")["runs"]
+    steps = {
+        "nothing, before": "baseline, measured for 5 s", "replica": "restarting the replicas",
+        "SWIM.FOLLOW TAKEOVER": "`SWIM.FOLLOW TAKEOVER`", "old primary": "restarting the old primaries",
+    }  # fmt: skip
+
+    def longest(run: dict, prefix: str) -> str:
+        return short(max(step["longest_wait_ms"] for step in run["steps"] if step["step"].startswith(prefix)))
+
+    rows = ([text, *(longest(run, prefix) for run in runs)] for prefix, text in steps.items())
+    return table(["step", *(f"Valkey {run['server']}" for run in runs)], *rows)
+
+
+def standby() -> str:
+    lags = results("standby")["lag_ms"]
+    texts = {
+        "standby": "actual lag of the standby", "plain_replica": "actual lag of the plain replica",
+        "reported": "lag that the standby reports",
+    }  # fmt: skip
+    rows = ([text, short(lags[key]["median"]), short(lags[key]["longest"])] for key, text in texts.items())
+    return table(["lag in milliseconds", "median", "maximum"], *rows)
+
+
+def regions() -> str:
+    parts = results("regions")
+    writes, kills, reads = parts["writes"], parts["kills"], parts["partitions"]
+
+    def seconds(times: dict) -> str:
+        return f"{short(times['median_ms'] / 1000)} ({short(times['longest_ms'] / 1000)}) s"
+
+    def failover_row(text: str, cause: str) -> list[str]:
+        sides = parts["failover"][cause]
+        return [text, seconds(sides["regions"]), f"{seconds(sides['without_remote_replicas'])} without remote replicas"]
+
+    def pause(part: str, side: str = "regions") -> str:
+        return seconds(parts[part][side]["client_in_old_home"])
+
+    return table(
+        ["measurement", "with regions", "for comparison"],
+        ["median latency of a confirmed write", f"{short(writes['regions']['median_ms'])} ms",
+         f"{short(writes['without_remote_replicas']['median_ms'])} ms without remote replicas"],
+        failover_row("outage when the primary is killed", "process_dies"),
+        failover_row("outage when its machine fails", "machine_dies"),
+        ["pause of asynchronous writes in a switchover", pause("switchover"),
+         f"{pause('switchover', 'native')} in a native failover"],
+        ["pause of confirmed writes in a switchover", pause("confirmed"), ""],
+        ["time from `PROMOTE` to the first confirmed write", seconds(parts["promote"]["promote"]),
+         f"{short(parts['promote']['takeover']['median_ms'] / 1000)} s for one `CLUSTER FAILOVER TAKEOVER`"],
+        ["failovers that left the home region", "{left_home} of {kills}".format(**kills["regions"]),
+         "{left_home} of {kills} without `swim.region`".format(**kills["without_regions"])],
+        [f"oldest answer of a remote replica in {reads['partitions']} partitions",
+         f"{short(reads['bounded']['oldest_ms'] / 1000)} s, with a bound of {reads['bound_ms'] / 1000:g} s",
+         f"{short(reads['unbounded']['oldest_ms'] / 1000)} s without a bound"],
+    )  # fmt: skip
+
+
+def rolling() -> str:
+    def row(run: dict) -> list[str]:
+        kind = "a set of three" if run["kind"] == "set" else "two shards of two"
+        disks = "with append-only files" if run["disks"] else "without disks"
+        return [f"{kind}, {disks}", spaced(run["confirmed"]), spaced(run["lost"]), f"{short(run['longest_pause_s'])} s"]
+
+    return table(["deployment", "confirmed writes", "lost", "longest pause"], *map(row, results("rolling")["runs"]))
+
+
+def platforms() -> str:
+    columns = {
+        "systemd": "systemd", "systemd-sidecar": "systemd, with a sidecar", "compose": "Compose",
+        "kubernetes-cluster": "Kubernetes, cluster", "kubernetes-set": "Kubernetes, one data set",
+    }  # fmt: skip
+    events = {
+        "the primary's process is killed": ["process killed"],
+        "its whole container or unit is killed": ["unit killed", "container killed"],
+        "its pod is evicted": ["pod evicted"],
+        "rolling upgrade or restart": ["rolling restart", "rolling upgrade"],
+        "scaling from 3 to 5 shards (in a set, servers) and back": ["from 3 to 5 to 3"],
+        "all replicas crash three times, with asynchronous writes": ["all replicas in a crash loop, unconfirmed writes"],
+    }
+
+    def cell(platform: str, names: list[str]) -> str:
+        measured = results("platforms")[platform]
+        pauses = [pause for name in names if name in measured for pause in measured[name]["all"]]
+        return typical(pauses) if len(pauses) > 1 else "".join(map(short, pauses))
+
+    rows = ([text, *(cell(platform, names) for platform in columns)] for text, names in events.items())
+    return table(["fault", *columns.values()], *rows)
+
+
+def backups() -> str:
+    def cell(name: str) -> str:
+        return "{median:g} ({longest:g})".format(**results("backup_pause")[name])
+
+    return table(
+        ["time in milliseconds", "`valkey-swim backup`", "`BGSAVE` on all primaries"],
+        ["pause of writes that the tool reports", cell("pause that the tool reports"), ""],
+        ["longest latency of the client, which includes the forks", cell("longest wait during a backup"),
+         cell("longest wait during BGSAVE")],
+    )  # fmt: skip
+
+
+def shared_configuration() -> str:
+    measured = results("shared_configuration")
+    traffic = measured["idle bytes per server and second"], measured["idle bytes with managed users"]
+    return table(
+        ["measurement", "nothing else is managed", "1 000 managed users"],
+        ["`SWIM.ALL`, until every server has saved and applied the change",
+         *(f"{short(measured[name])} s" for name in ("seconds for SWIM.ALL", "seconds for SWIM.ALL with managed users"))],
+        ["a plain command to one server after the other, which saves nothing",
+         f"{short(measured['seconds for one server after the other'])} s", ""],
+        ["idle traffic of one server", *(f"{short(size / 1000)} KB/s" for size in traffic)],
+    )  # fmt: skip
+
+
+def faults() -> str:
+    runs = results("fault_effects")
+
+    def seconds(run: str, measure: str) -> str:
+        return f"{span(runs[run][measure])} s"
+
+    return table(
+        ["event", "effect on a client that writes"],
+        ["A primary is cut off together with the client.",
+         f"The primary accepts writes for another {seconds('isolated', 'served_s')}, and these are lost. "
+         f"A native primary does so for {seconds('native isolated', 'served_s')}."],
+        ["A primary can send to the other servers, but receives nothing from them.",
+         f"A successor accepts writes after {seconds('hears nobody', 'outage_s')}."],
+        ["A primary's disk is full.", f"Writes stop for {seconds('full disk', 'silence, primary')}."],
+        ["A replica's disk is full.", f"Writes stop for {seconds('full disk', 'silence, replica')}."],
+        ["A primary is killed while each disk sync of the voters takes 0.3 s.",
+         f"Writes stop for {seconds('slow disk', 'outage_s')}."],
+        ["A shard loses its quorum.",
+         f"Writes stop after {seconds('no quorum', 'served_s')}, "
+         f"and resume {seconds('no quorum', 'healed_s')} after a voter returns."],
+    )  # fmt: skip
+
+
+def large_clusters() -> str:
+    runs = [results("large_cluster"), results("large_cluster_1000")]
+
+    def row(text: str, key: str) -> list[str]:
+        return [text, *("over the limit" if run[key] is None else short(run[key]) for run in runs)]
+
+    return table(
+        ["nodes on real sockets", *(spaced(run["nodes"]) for run in runs)],
+        row("time to form the cluster, s", "form_s"),
+        row("time until all nodes know the slot assignment, s", "slots_last_s"),
+        row("time until all nodes know of a failure, s", "death_last_s"),
+        ["times that a running node was declared dead", *(spaced(run["false_deaths"]) for run in runs)],
+    )
+
+
+def shard_log() -> str:
+    sides = results("commit"), results("commit")["etcd"]
+    return table(
+        ["measurement", "shard log", "etcd 3.4"],
+        ["median latency with one writer", *(f"{short(side['one']['answered']['median_us'] / 1000)} ms" for side in sides)],
+        ["writes per second with 64 writers", *(spaced(side["many"]["per_s"]) for side in sides)],
+    )
+
+
+def headlines() -> str:
+    """Each pair of results is native first, and valkey-swim second."""
+    idle = [run["settings"][0] for run in results("native")["runs"] if run["nodes"] == 100]
+    windows = [results("fault_effects")[name]["served_s"] for name in ("native isolated", "isolated")]
+    get = {(row["server"], row["command"], row["pipeline"]): row for row in results("hot_path")["rows"]}["9.1", "GET", 1]
+    move = next(row for row in results("sizes")["rows"] if "a sixth of all slots" in row["of"])
+    return table(
+        ["measurement", "native", "valkey-swim"],
+        ["time until a killed primary is replaced, with 100 servers and default settings",
+         *(f"{span([one['promoted_s'] for one in side['failovers']])} s" for side in idle)],
+        ["window of lost writes in a partition, with a native node timeout of 2 s", *(f"{span(side)} s" for side in windows)],
+        ["cluster traffic of one server, with 100 servers",
+         *(f"{short(side['bus_bytes_per_node_s'] / 1000)} KB/s" for side in idle)],
+        ["processor time for a GET on Valkey 9.1, relative to native", 1, f"{get['module']['ratio']:.2f}"],
+        ["longest latency while 1 000 000 keys move", *(f"{move[side]['others_ms']:.0f} ms" for side in ("native", "module"))],
+    )  # fmt: skip
+
+
 PAGES = {
-    ROOT / "docs/benchmarks.md": (failover, kills, sentinel, commands, transactions, servers, confirmed, durability, sizes),
+    ROOT / "README.md": (headlines,),
+    ROOT / "docs/benchmarks.md": (
+        failover, sidecar, kills, leases, sentinel, commands, confirmed, durability, switch, standby, regions, rolling, platforms,
+        backups, shared_configuration, servers, sizes, faults, large_clusters, shard_log,
+    ),
     ROOT / "bench/profiles.md": (alone, pipelined, idle, reshard),
-}
+}  # fmt: skip
 
 
 def replace_table(page: pathlib.Path, made: str) -> None:

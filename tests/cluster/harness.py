@@ -7,6 +7,7 @@ Environment:
   VSWIM_SEED            the default of --seed, which is otherwise random
   VSWIM_NATIVE=1        native cluster mode instead of the module: the same scenarios, to compare
   VSWIM_KEEP=1          leave the servers' folders (logs, state files) behind
+  VSWIM_TALLY           a file for the counts and times of a fault test, as JSON
   VSWIM_LIMIT_FACTOR    stretches every limit
   VSWIM_PRELOAD         libraries that servers start with (a module built with a sanitizer needs that one first); what it
                         then says in a server's log fails the test

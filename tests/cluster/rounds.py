@@ -1,7 +1,9 @@
 """What the tests of faults have in common: a network of servers, load on one of its shards while something goes wrong
 there, and the judgement of each round. Command line: --rounds N, --seed N, beside the names of tests."""
 import argparse
+import json
 import os
+import pathlib
 import random
 import statistics
 import sys
@@ -137,4 +139,6 @@ class Tally:
         for name, values in self.measures.items():
             print(f"   {name:20} {min(values):.2f} / {statistics.median(values):.2f} / {max(values):.2f} (min, median, max)")
         sys.stdout.flush()
+        if path := os.environ.get("VSWIM_TALLY"):
+            pathlib.Path(path).write_text(json.dumps({"rounds": self.rounds} | self.sums | self.measures))
         check(NATIVE or not self.bad, "what must never happen:\n" + "\n".join(self.bad))

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A primary that is killed is replaced long before its lease has ended, sealed and not, with a child that saves and keeps
-copies of its sockets; and nothing is lost that a replica had confirmed. --rounds 100 is in docs/benchmarks.md."""
+copies of its sockets; and nothing is lost that a replica had confirmed."""
 import random
 import time
 

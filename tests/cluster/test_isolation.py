@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A primary is cut off together with some clients: it acknowledges for at most a lease, and never after its successor
-has begun. --rounds 50 is in docs/benchmarks.md."""
+has begun."""
 import random
 import time
 

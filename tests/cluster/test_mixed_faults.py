@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """One fault after the other on one cluster, drawn at random, under load: no two primaries, no stale read, nothing lost
-that a replica had. --rounds 50 is in docs/benchmarks.md; a fault's name as argument tries that one alone."""
+that a replica had. A fault's name as argument tries that one alone."""
 import random
 import sys
 import time

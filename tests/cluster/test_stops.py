@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """A process that is stopped and goes on later (SIGSTOP, SIGCONT) while it works through what it was sent and with more
-in its buffers: what it runs after its lease never leaves it. --rounds 100 is in docs/benchmarks.md."""
+in its buffers: what it runs after its lease never leaves it."""
 import random
 import time
 
