@@ -47,7 +47,12 @@ def source_and_follower():
 
 
 def force_takeover(follower):
-    reply = command_takeover(follower, "FORCE")
+    def reply_once_the_source_is_missed():
+        """For a moment after a source has been killed, the follower still takes it for a running server."""
+        reply = command_takeover(follower, "FORCE")
+        return "does not run this module" not in reply and reply
+
+    reply = wait_until(reply_once_the_source_is_missed, "the follower notices that its source is down")
     check(reply.startswith("OK"), f"the takeover is accepted: {reply}")
     wait_until(lambda: follower.call("SET", "one", "more"), "the follower serves")
 
@@ -131,6 +136,7 @@ def test_a_follower_keeps_its_writes_when_the_source_crashes_and_loads_a_dump_wi
 def test_a_follower_does_not_return_to_a_primary_that_was_replaced(appendonly, follower_restarts):
     old, follower, successor = plain_servers(3, {"appendonly": appendonly})
     fill(old, "key")
+    wait_until(lambda: successor.call("DBSIZE") == 100, "the successor has the keys")
     old.call("SAVE")
     migrate(follower)
     old.kill()
@@ -170,6 +176,7 @@ def test_a_restarted_follower_refuses_a_dump_of_an_earlier_history():
 def test_a_follower_returns_to_the_successor_and_never_announces_the_replaced_primary():
     old, follower, successor = plain_servers(3, {"appendonly": "yes"})
     fill(old, "key")
+    wait_until(lambda: successor.call("DBSIZE") == 100, "the successor has the keys")
     follower.config["swim.sentinel-port"] = port = take_port()
     migrate(follower)
     old.kill()
@@ -341,6 +348,7 @@ def test_a_forced_takeover_chooses_a_later_dump_of_the_old_primary():
 def test_a_forced_takeover_names_a_member_whose_copy_may_be_newer():
     old, follower, successor = plain_servers(3)
     fill(old, "old")
+    wait_until(lambda: successor.call("DBSIZE") == 100, "the successor has the keys")
     migrate(follower)
     wait_until(lambda: follower.call("DBSIZE") == 100 and "not yet recorded" not in str(follow(follower)), "it has a copy")
     end(follower)
