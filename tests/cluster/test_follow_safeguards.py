@@ -345,27 +345,36 @@ def test_a_forced_takeover_chooses_a_later_dump_of_the_old_primary():
     wait_until(lambda: follows(follower, old) and follower.call("DBSIZE") == 300, "both have all keys")
 
 
-def test_a_forced_takeover_names_a_member_whose_copy_may_be_newer():
-    old, follower, successor = plain_servers(3)
+@pytest.mark.parametrize("appendonly, choice", [("no", "serve"), ("yes", "discard")])
+def test_a_forced_takeover_names_a_member_whose_copy_may_be_newer(appendonly, choice):
+    old, follower, successor = plain_servers(3, {"appendonly": appendonly})
     fill(old, "old")
     wait_until(lambda: successor.call("DBSIZE") == 100, "the successor has the keys")
     migrate(follower)
     wait_until(lambda: follower.call("DBSIZE") == 100 and "not yet recorded" not in str(follow(follower)), "it has a copy")
+    wait_until(lambda: not is_saving(follower), "its file is complete")
     end(follower)
     old.kill()
     successor.call("REPLICAOF", "NO", "ONE")
-    fill(successor, "new")
+    successor.call("SET", "old0", "newer")
+    successor.call("DEL", "old1")
     restart_with_module(successor)
     follower.start()
     wait_until(lambda: follow(successor)["shards"], "the two have met")
     reply = command_takeover(follower, "FORCE")
     check("it is not known which copy is newer" in reply, reply)
+    if choice == "discard":
+        end(successor)
+        force_takeover(follower)
+        equal(follower.call("MGET", "old0", "old1"), ["value", "value"], "the values before the failover")
+        return
     for server in follower, successor:
         server.call("SWIM.FOLLOW", "END")
     successor.call("SWIM.CLUSTER", "ADDSLOTSRANGE", 0, 16383)
     wait_until(lambda: successor.call("SET", "one", "more"), "the successor serves")
     restart_with_module(follower)
-    wait_until(lambda: follows(follower, successor) and follower.call("DBSIZE") == 201, "both have all keys")
+    wait_until(lambda: follows(follower, successor) and follower.call("MGET", "old0", "old1") == ["newer", None],
+               "both have the values after the failover")
 
 
 def test_later_followers_join_a_shard_that_was_taken_over_by_force():

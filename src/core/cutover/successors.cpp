@@ -95,16 +95,23 @@ void add_unplaced_copies(const Reports& reports, const std::vector<FollowedShard
   }
 }
 
-// The source may have failed over to a server that got the module only afterwards. A set does not report the slots of its keys.
-Entry unplaced_member_with_more_keys(const Report& successor, const Reports& reports) {
+// The source may have failed over to a server that got the module only afterwards, so neither its key count nor its offset shows
+// that its copy is older. Only the old primary's own file may be discarded without a version. A set reports no slots of its keys.
+Entry unplaced_member_with_other_writes(const Report& successor, const Reports& reports,
+                                        const Choices& choices, const HasAddress& has_address) {
+  if (successor.is_linked || successor.reached != Stage::none || !VSWIM_RULE(cutover_unplaced_copy))
+    return nullptr;
   const auto found = std::ranges::find_if(reports, [&](const auto& entry) {
-    const auto& other = entry.second;
+    const auto& [node, other] = entry;
+    if (!primary_of(other, reports).empty() || other.follower || other.key_count == 0) return false;
     const bool overlaps = other.with_keys.none() || (other.with_keys & successor.with_keys).any();
-    return primary_of(other, reports).empty() && !other.follower && overlaps &&
-           other.key_count > successor.key_count;
+    const bool is_chosen =
+        std::ranges::any_of(choices, [&](const auto& one) { return one.second.best == &entry; });
+    const bool is_old_file = !other.version.known() && other.key_count <= successor.key_count &&
+                             has_address && has_address(node, successor.primary);
+    return overlaps && !is_chosen && !is_old_file && !has_reached(successor.version, other.version);
   });
-  return found == reports.end() || successor.is_linked || successor.reached != Stage::none ? nullptr
-                                                                                           : &*found;
+  return found == reports.end() ? nullptr : &*found;
 }
 
 // A primary that has answered a moment ago will say which slots it has.
@@ -184,7 +191,7 @@ Successors choose_successors(const Reports& reports, const std::vector<FollowedS
     const auto& [node, report] = *choice.best;
     result.divided |= with_keys & report.with_keys & unserved;
     with_keys |= report.with_keys;
-    if (const auto other = unplaced_member_with_more_keys(report, reports))
+    if (const auto other = unplaced_member_with_other_writes(report, reports, choices, has_address))
       result.doubt = {node, other->first};
     if (choice.assigned.any() || choice.listed.none()) result.shards[node] = {primary, choice.assigned};
   }

@@ -20,7 +20,7 @@ struct Successors {
   SlotSet divided;       // More than one successor has keys of these slots.
   SlotSet without_copy;  // No successor gets these slots.
   struct Doubt {
-    NodeId successor, other;  // The other one has more keys, and a history that cannot be compared.
+    NodeId successor, other;  // The other one may have writes that the successor lacks.
   };
   std::optional<Doubt> doubt{};
 };

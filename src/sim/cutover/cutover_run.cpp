@@ -333,10 +333,28 @@ class CutoverRun {
     run_up_to(rng_.chance(500'000) ? 1 : 5'000);
     if (force_takeover().find("does not run this module") != std::string::npos) {
       source_.fail_over(old.shard, true);
+      if (rng_.chance(500'000)) return take_over_from_restarted_successor(source_.partner_of(old));
       if (become_ready()) take_over_in_order();
     } else if (expect("the forced takeover completes", [&] { return serves_everything(); })) {
       clients_.expect(clients_.acknowledged());
     }
+  }
+
+  // The promoted replica accepts writes that no follower receives, and is then restarted with the module.
+  void take_over_from_restarted_successor(SourceCluster::Server& successor) {
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) cut_from_source(index);
+    run_up_to(3'000);
+    tell("restarts the promoted replica with the module");
+    const auto& config = cluster_.node(cluster_.add_node(successor.engine->image())).config();
+    source_.stop(successor);
+    cluster_.heal();
+    // Here, swim.follow lists only the source, which may have no server left to introduce the new member.
+    cluster_.call(0, {"MEET", config.bus.ip_text(), std::to_string(config.client_port),
+                      std::to_string(config.bus.port)});
+    cluster_.run_for(time_to_settle);
+    if (force_takeover().find("not known which copy is newer") == std::string::npos &&
+        expect("the forced takeover completes", [&] { return serves_everything(); }))
+      clients_.expect(clients_.acknowledged());
   }
 
   bool start_native_replica(SourceCluster::Server& primary) {

@@ -120,6 +120,27 @@ TEST_CASE("a server that never saw the source takes over a shard only if no foll
   CHECK(successor_of_b("1,7").none());
 }
 
+TEST_CASE("a copy of another history is not discarded, whatever its key count and offset") {
+  auto stale = follower("a:1", 5, "0-9", "1");
+  stale.key_count = 100;
+  stale.lag = seconds(9);
+  const auto is_in_doubt = [&](const DataVersion& version, std::uint64_t key_count, bool is_old_primary) {
+    const Report other{.id = 1, .version = version, .with_keys = slots("1"), .key_count = key_count};
+    return choose_successors({{node('1'), stale}, {node('2'), other}}, {}, slots("0-9"),
+                             [&](const NodeId&, const std::string&) { return is_old_primary; })
+        .doubt.has_value();
+  };
+  for (const std::uint64_t key_count : {1U, 100U, 101U}) {
+    CAPTURE(key_count);
+    CHECK(is_in_doubt(source::stream_position("promoted", 4), key_count, false));
+    CHECK(is_in_doubt(source::stream_position("promoted", 6), key_count, false));
+    CHECK(is_in_doubt({}, key_count, false));
+    CHECK(is_in_doubt({}, key_count, true) == (key_count > stale.key_count));
+    CHECK_FALSE(is_in_doubt(source::stream_position("history", 4), key_count, false));
+  }
+  CHECK_FALSE(is_in_doubt(source::stream_position("promoted", 6), 0, false));
+}
+
 TEST_CASE("a native replica is named unless a member has all of its writes") {
   Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")}};
   const auto is_named = [&](const char* history, std::uint64_t offset, std::uint64_t keys = 1) {
