@@ -10,6 +10,8 @@ import pytest
 from clusters import survives_a_loss
 from harness import HOST, ROOT, Cluster, Server, check, equal, load_keys, main, missing_keys, say, wait_until
 from servers import cli
+from sets import DataSet
+from sources import plain_servers
 from test_metrics import name_of
 from test_status import status
 
@@ -105,6 +107,25 @@ def gone_back(cluster, backups, config):
 
 def size(cluster):
     return sum(primary.call("DBSIZE") for primary, _, _ in cluster.shards())
+
+
+@pytest.mark.module_only("an empty primary wipes its replica natively")
+@pytest.mark.parametrize("config, name", [(DUMPS, "dump.rdb"), (APPEND_ONLY, "appendonly.aof")], ids=["dumps", "append_only"])
+def test_a_set_is_restored_from_the_dump_of_a_plain_server(config, name):
+    plain, _ = plain_servers(2)
+    plain.call("SET", "key", "saved")
+    plain.call("SAVE")
+    data_set = DataSet(config=config).start()
+    data_set.primary().call("MSET", "key", "newer", "other", "newer")
+    data_set.wait_replicated()
+    (replica,) = data_set.replicas()
+    for server in data_set.all:
+        server.kill()
+        (server.folder / "dump.rdb").unlink(missing_ok=True)
+        shutil.rmtree(server.folder / "appendonlydir", ignore_errors=True)
+    shutil.copy(plain.folder / "dump.rdb", replica.folder / name)
+    for server in data_set.start().servers:
+        equal(server.call("MGET", "key", "other"), ["saved", None], f"the values at {server}")
 
 
 @pytest.mark.module_only("an empty primary wipes its replica natively")
