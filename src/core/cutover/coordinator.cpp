@@ -33,8 +33,7 @@ std::string native_copy_text(const source::NativeServer& server) {
 std::string doubt_text(const std::string& successor, const std::string& other) {
   return "ERR nothing has changed: " + other + " may have writes that " + successor +
          " lacks, and it is not known which copy is newer. To discard the first copy, stop its server and "
-         "repeat "
-         "this command. To serve it, " +
+         "repeat this command. To serve it, " +
          how_to_serve_unplaced_keys;
 }
 
