@@ -244,7 +244,7 @@ bool load(Ctx* ctx, const std::vector<std::string_view>& arguments, std::string&
     api.ExportSharedAPI(ctx, "swim.lease-until-ns", reinterpret_cast<void*>(&lease_until_ns));
   }
   if (api.RegisterClusterProvider) {
-    host().log().notice("this server brings a Core of its own; this build uses the module's");
+    host().log().notice("this server has its own cluster core, but the module uses the one that it includes");
   }
   guests().host = &api;
   if (loaded->own.slots) guests().cluster = &host().guest_cluster();

@@ -53,7 +53,9 @@ void Host::slots_changed() {
   count_anew();
   counted_behind_ = policy_.counts_keys_by_slot && situation_.native_replica;
   if (policy_.has_all_databases && notifications_select(api_) && (listens_to_ & notify::generic) != 0)
-    log_.warning("restart this server: in its release MOVE and COPY go wrong once it has been in a cluster");
+    log_.warning(
+        "restart this server: on this server release, MOVE and COPY work incorrectly once it has been in a "
+        "cluster");
   log_.notice(
       policy_.presents_cluster
           ? "clients see a cluster: swim.slots no has no effect after CLUSTER ENABLE, or with several shards"

@@ -92,8 +92,8 @@ void Provider::State::tick_forgets(Instant now) {
       const auto view = swim->find(forget->victim);
       const bool dead = !view || health_of(now, *view) == contract::Health::fail;
       on_drop_answer(now, forget->request, dead ? contract::Outcome::ok : contract::Outcome::failed,
-                     "its shard has no majority to let that node go; first restore the shard, if necessary "
-                     "with SWIM.REGION PROMOTE or CLUSTER FAILOVER TAKEOVER");
+                     "its shard has no majority that could remove that node; first restore the shard, if "
+                     "necessary with SWIM.REGION PROMOTE or CLUSTER FAILOVER TAKEOVER");
     } else if (now >= forget->next_try) {
       ask_to_drop(now, *forget);
     }
@@ -124,8 +124,7 @@ void Provider::State::tell_forgotten(const Address& peer, const wire::Packet& pa
 
 void Provider::State::start_reset(Instant now, std::optional<Ticket> ticket, bool new_node_id) {
   if (reset || move) {
-    if (ticket)
-      complete(*ticket, contract::Outcome::failed, "this node is already on its way out of its shard");
+    if (ticket) complete(*ticket, contract::Outcome::failed, "this node is already leaving its shard");
     return;
   }
   if (join) end_join(false, "the node was reset");

@@ -25,16 +25,14 @@ constexpr std::size_t told_at_once = 8;
 const char* const no_merge =
     "that node is in another cluster of several nodes: two clusters cannot be merged";
 const char* const no_answer =
-    "no answer from that address within 2 s: is the server running, loaded with this module, its cluster bus "
-    "port "
-    "(server port + 10000 unless cluster-port says otherwise) reachable by UDP and TCP, in both directions, "
-    "and has it the same cluster secret, or none (the logs of both tell)?";
+    "no answer from that address within 2 s. Check that the server runs with this module, that its cluster "
+    "bus port (cluster-port, or the server port + 10000) is reachable by UDP and TCP in both directions, and "
+    "that both servers have the same cluster secret (see their logs)";
 
 std::string one_way_only(const Address& to, const char* passes, const char* lost) {
   return to.text() + " answers by " + passes + " and not by " + lost +
-         ": the cluster bus needs both on the same port, in both directions (a firewall? Docker maps TCP "
-         "only, "
-         "unless it is told PORT:PORT/udp as well)";
+         ": the cluster bus needs both on the same port, in both directions. Check the firewall; Docker maps "
+         "only TCP unless you also publish PORT:PORT/udp";
 }
 
 // A join that only waits for a seed that is down must not keep another server out.
@@ -45,7 +43,8 @@ bool may_cross(const PendingJoin& join, const Address& asker) {
 std::string why_it_failed(const PendingJoin& join) {
   const auto& to = join.endpoints.front();
   if (join.invited_peer)
-    return to.text() + " was invited, for it is alone, and has not said that it came: see CLUSTER NODES";
+    return to.text() +
+           " was invited to this cluster, but has not confirmed that it joined: see CLUSTER NODES";
   if (join.streams_pass) return one_way_only(to, "TCP", "UDP");
   if (join.datagrams_pass) return one_way_only(to, "UDP", "TCP");
   return no_answer;
@@ -91,7 +90,7 @@ std::string Provider::State::foreign_seed(Instant now) const {
 void Provider::State::start_join(Instant now, const contract::JoinCluster& operation) {
   const bool of_seeds = operation.endpoints.empty();
   if (join && join->write == 0 && !of_seeds && (!join->ticket || join->of_seeds))
-    end_join(false, "a join asked for here takes precedence");
+    end_join(false, "a CLUSTER MEET at this node takes precedence");
   if (join) {
     complete(operation.ticket, contract::Outcome::failed, "another CLUSTER MEET is still under way");
     return;
@@ -175,7 +174,7 @@ void Provider::State::on_join_request(Instant now, const Address& peer, const wi
     answer.reason = "busy";
   } else if (asker_stays) {
     // We are alone, the asker is not: we join its cluster.
-    if (join) end_join(false, "the other node's cluster took this node in first");
+    if (join) end_join(false, "this node is already joining the other node's cluster");
     answer.invites = true;
     join.emplace();
     join->inviters_request = request.request;

@@ -26,8 +26,7 @@ void Provider::State::start_move(Instant now, std::optional<Ticket> ticket, cons
     if (ticket) complete(*ticket, outcome, text);
   };
   if (target == record.membership.shard) return refuse(contract::Outcome::ok, "");
-  if (move || reset)
-    return refuse(contract::Outcome::failed, "this node is already on its way to another shard");
+  if (move || reset) return refuse(contract::Outcome::failed, "this node is already moving to another shard");
   if (!fresh && shard_members(target).empty())
     return refuse(contract::Outcome::failed, "no live member of that shard is known");
   move.emplace();
@@ -89,7 +88,7 @@ void Provider::State::advance_move(Instant now) {
     case PendingMove::Step::leave_old:
       if (!move->left_old) {
         note(NoteLevel::notice,
-             "the old shard has no majority to let this node go: its seat stays there as a plain voter");
+             "the old shard has no majority that could remove this node, so it remains a voter there");
       }
       move->step = PendingMove::Step::enter_new;
       move->next_try = now;

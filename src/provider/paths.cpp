@@ -87,11 +87,10 @@ void Paths::review_streams(Instant now, const swim::Swim& members, Review& revie
     if (!trouble.named && trouble.failures > 1 && member->heard_at > trouble.failed_at) {
       trouble.named = review.changed = true;
       review.notes.push_back(
-          {NoteLevel::warning,
-           who(*member) +
-               " is reached by UDP and not by TCP: what is too large for a datagram does not "
-               "get there, and it is no witness of this shard" +
-               remedy("TCP", member->record)});
+          {NoteLevel::warning, who(*member) +
+                                   " is reached by UDP and not by TCP, so large messages do not reach it, "
+                                   "and it cannot be a witness of this shard" +
+                                   remedy("TCP", member->record)});
     }
     if (now - trouble.failed_at >= (trouble.failures > 1 ? retry_known : retry_first)) {
       trouble.tried_at = now;
@@ -127,11 +126,10 @@ void Paths::review_own_datagrams(const swim::Swim& members, Review& review) {
   review.changed = true;
   if (deaf) {
     deaf_ = members.self().id;
-    review.notes.push_back(
-        {NoteLevel::warning,
-         "no datagram of the other nodes arrives here, though they are heard by TCP, and so this node "
-         "takes part in nothing" +
-             remedy("UDP", members.self())});
+    review.notes.push_back({NoteLevel::warning,
+                            "the other nodes reach this one by TCP, but none of their datagrams arrive, so "
+                            "this node cannot take part in the cluster" +
+                                remedy("UDP", members.self())});
   } else {
     deaf_.reset();
     review.notes.push_back({NoteLevel::notice, "datagrams of the other nodes arrive again"});

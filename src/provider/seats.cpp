@@ -286,7 +286,7 @@ void Provider::State::on_seat_ended(Instant now, const ShardId& shard, const std
     return;
   }
   note(NoteLevel::notice,
-       "this node is no member of its shard any more (" + reason + "): it starts one of its own");
+       "this node is no longer a member of its shard (" + reason + "), so it starts a new shard");
   emit(contract::ClusterDown{"removed from the shard"});
   bootstrap_own_shard(now, rng.id<ShardId>());
 }
@@ -295,7 +295,8 @@ void Provider::State::ask_seat(Instant now, const ShardId& shard, Ticket inner, 
                                const VoterUuid& uuid) {
   const auto seat = seats.find(shard);
   if (seat == seats.end()) {
-    on_seat_request_done(now, {inner, contract::Outcome::failed, "no seat in that shard", {}});
+    on_seat_request_done(now,
+                         {inner, contract::Outcome::failed, "this node is not a member of that shard", {}});
     return;
   }
   seat->second.request_member(now, inner, add, node, uuid);

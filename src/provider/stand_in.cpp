@@ -21,7 +21,7 @@ std::unique_ptr<Provider> Provider::stand_in(const Settings& settings, std::stri
   const auto* died = words.error == wire::DecodeError::none ? death_in(words.packet) : nullptr;
   const auto contents = wire::read_file(file);
   if (died == nullptr || !contents.ok) {
-    error = died == nullptr ? "the last words cannot be read" : contents.error;
+    error = died == nullptr ? "the server's prepared failure notice cannot be read" : contents.error;
     return nullptr;
   }
   const auto& header = words.packet.header;
@@ -31,12 +31,13 @@ std::unique_ptr<Provider> Provider::stand_in(const Settings& settings, std::stri
   const auto& record = state->record;
   if (record.node != header.sender || record.cluster != header.cluster ||
       record.generation != header.life.generation) {
-    error = "the state file is not that of the start which has died";
+    error = "the state file does not belong to the process that has died";
     return nullptr;
   }
   state->tell_seat(now, words.packet, *died);
   state->stand_in_is_needed(now);
-  state->note(NoteLevel::notice, "the server has died; its keeper votes in its place while others need that");
+  state->note(NoteLevel::notice,
+              "the server has died; its keeper votes in its place for as long as that is needed");
   state->pump(now);
   return std::unique_ptr<Provider>(new Provider(std::move(state)));
 }
@@ -68,7 +69,7 @@ void Provider::State::pump_stand_in(Instant now) {
   }
   if (now < self.needed_until) return;
   self.needed_until = Instant::never();
-  emit(contract::ClusterDown{"nobody needs its vote any more"});
+  emit(contract::ClusterDown{"its vote is no longer needed"});
 }
 
 void Provider::State::greet() {

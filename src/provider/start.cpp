@@ -155,8 +155,9 @@ std::unique_ptr<Provider> Provider::start(const Settings& settings, std::string_
     return nullptr;
   }
   if (contents.torn) {
-    state->note(NoteLevel::notice,
-                "the state file ended in a torn record, which was cut: it had not been promised");
+    state->note(
+        NoteLevel::notice,
+        "the state file ended in an incomplete record, which was removed; it had not been acknowledged");
   }
   if (contents.records.empty()) {
     state->start_fresh(now);

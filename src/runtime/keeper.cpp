@@ -103,7 +103,7 @@ std::string Keeper::status() const {
   if (shared_->keeper.is_held())
     return getpid() == 1 ? "maybe: the server is process 1 of its container" : "yes";
   return "no: process " + std::to_string(process()) + " (" + process_name +
-         ") was ended; the server's next start brings another";
+         ") was killed; restart the server to get a new one";
 }
 
 std::string Keeper::sidecar_status() const {
@@ -124,7 +124,7 @@ Note Keeper::introduction() const {
   }
   if (sidecar_ != nullptr) return {NoteLevel::notice, "keeper: this server relies on a sidecar"};
   const std::string text = "keeper: process " + std::to_string(process()) +
-                           " tells the others at once when this server has died, and votes in its place";
+                           " notifies the others at once if this server dies, and votes in its place";
   if (getpid() != 1) return {NoteLevel::notice, text};
   return {NoteLevel::warning, text +
                                   ". This may fail: the server is process 1 of its container, so the keeper "

@@ -111,7 +111,8 @@ void Mailbox::publish_seed_lookup(SeedLookup lookup) {
 std::vector<Note> Mailbox::drain_notes() {
   const std::lock_guard lock(mutex_);
   if (notes_lost_ > 0)
-    notes_.push_back({NoteLevel::warning, std::to_string(notes_lost_) + " further notes were not kept"});
+    notes_.push_back(
+        {NoteLevel::warning, std::to_string(notes_lost_) + " further log messages were dropped"});
   notes_lost_ = 0;
   owner_woken_ = false;
   return std::exchange(notes_, {});

@@ -122,7 +122,7 @@ bool SentinelPort::open(std::string& error) {
     std::error_code unknown;
     script_ = std::filesystem::absolute(settings.reconfig_script, unknown);
     if (!std::filesystem::is_regular_file(script_, unknown) || access(script_.c_str(), X_OK) != 0) {
-      error = "swim.sentinel-reconfig-script " + script_ + " is no file that this server may execute";
+      error = "swim.sentinel-reconfig-script " + script_ + " is not a file that this server may execute";
       return false;
     }
     scripts_.emplace(owner_.say);

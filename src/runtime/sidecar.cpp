@@ -117,7 +117,7 @@ FileDescriptor take_path(const std::string& path) {
   if (!lock.valid()) return {};
   if (flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK) return {};
-    keeper_log({NoteLevel::warning, "another sidecar has " + path + "; this one waits for its end"});
+    keeper_log({NoteLevel::warning, "another sidecar has " + path + "; this one waits for it to exit"});
     if (flock(lock.get(), LOCK_EX) != 0) return {};
   }
   struct stat found {};

@@ -78,7 +78,7 @@ struct OpenSsl {
 
   std::string error() const {
     const auto code = ERR_get_error();
-    if (code == 0) return "no reason is told";
+    if (code == 0) return "unknown reason";
     if (const char* reason = ERR_reason_error_string(code)) return reason;
     std::array<char, 256> text{};
     ERR_error_string_n(code, text.data(), text.size());

@@ -11,26 +11,27 @@ struct Words {
 
 constexpr std::array<Words, refusal_count> words = {{
     {"malformed", ""},
-    {"version", "sealed by another version of this module"},
+    {"version", "it was encrypted by another version of this module"},
     {"oversize", ""},
     {"unsealed",
-     "not sealed with a cluster secret: a stranger, or a node that was given none. Then give every node the "
-     "same "
-     "swim.secret-file"},
+     "it is not encrypted with a cluster secret. If the sender belongs to this cluster, give every node the "
+     "same swim.secret-file"},
     {"unexpected_seal",
-     "sealed with a cluster secret, and this node was given none: give every node the same swim.secret-file"},
+     "it is encrypted with a cluster secret, but this node has none: give every node the same "
+     "swim.secret-file"},
     {"unknown_key",
-     "sealed under a key that is not in this node's keyring: give every node the same swim.secret-file, or "
-     "install here what is used there (CLUSTER KEYRING)"},
-    {"wrong_cluster", "of a cluster with another swim.cluster-name"},
-    {"forged", "that fail authentication: changed on their way, or made by somebody without the secret"},
+     "it is encrypted with a key that is not in this node's keyring: give every node the same "
+     "swim.secret-file, or install the sender's key with CLUSTER KEYRING"},
+    {"wrong_cluster", "the sender has another swim.cluster-name"},
+    {"forged", "it fails authentication, so it was changed in transit or created without the secret"},
     {"replayed", ""},
     {"stale_session", ""},
     {"peer_refused", "a refusal"},
     {"protected_mode",
-     "from another machine, in protected mode: there is no cluster secret and the default user has no "
-     "password. Set swim.secret-file on every node (docs/security.md), or a password, or protected-mode no"},
-    {"connection_limits", "too many connections, or too much in them, of peers that have proven nothing"},
+     "it comes from another machine, and protected mode is on: there is no cluster secret and the default "
+     "user has no password. Set swim.secret-file on every node (docs/security.md), or a password, or "
+     "protected-mode no"},
+    {"connection_limits", "unauthenticated peers have opened too many connections or sent too much data"},
 }};
 
 }  // namespace
@@ -48,9 +49,9 @@ std::optional<Note> Refusals::tell(Instant now, Refusal refusal, const Address& 
   told_[which] = counts_[which];
   const auto what = refusal == Refusal::peer_refused
                         ? from.text() + " refuses this node"
-                        : "refused what came from " + from.text() + ": " + sentence;
+                        : "refused a message from " + from.text() + ": " + sentence;
   const auto text = "cluster bus: " + what + (detail.empty() ? "" : " (" + detail + ")") +
-                    (since > 1 ? "; " + std::to_string(since) + " since this was last said" : "");
+                    (since > 1 ? "; " + std::to_string(since) + " times since the last warning" : "");
   return Note{NoteLevel::warning, text};
 }
 

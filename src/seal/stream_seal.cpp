@@ -62,10 +62,10 @@ std::string encode_refusal(Refusal refusal) {
 std::optional<std::string> refusal_text(std::string_view bytes) {
   if (bytes.size() < refusal_bytes || !begins(bytes, 'r')) return std::nullopt;
   switch (static_cast<Refusal>(bytes[6])) {
-    case Refusal::unsealed: return "it has a cluster secret, this node does not use one";
-    case Refusal::unexpected_seal: return "it was given no cluster secret";
+    case Refusal::unsealed: return "it has a cluster secret, but this node has none";
+    case Refusal::unexpected_seal: return "it has no cluster secret";
     case Refusal::unknown_key: return "it does not have the cluster secret that this node uses";
-    case Refusal::wrong_cluster: return "its swim.cluster-name is another";
+    case Refusal::wrong_cluster: return "it has another swim.cluster-name";
     case Refusal::protected_mode: return "it is in protected mode: no cluster secret, no password";
     default: return "it cannot read what this node sends";
   }
@@ -105,7 +105,7 @@ OutgoingStream::State OutgoingStream::feed(std::string_view bytes) {
   const auto salt = heard.substr(welcome_salt_at, salt_.size());
   const auto key = derive_stream(secret_, "stream welcome", cluster_name_, text(salt_), salt);
   if (!is_authentic(key, heard.substr(0, welcome_tag_at), heard.substr(welcome_tag_at))) {
-    return broken("its welcome is not authentic");
+    return broken("its handshake fails authentication");
   }
   key_ = derive_stream(secret_, "stream", cluster_name_, text(salt_), salt);
   return state_ = State::ready;

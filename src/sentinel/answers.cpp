@@ -120,7 +120,8 @@ Reply check_quorum(const Question& q) {
   const auto usable = to_string(up + 1) + " usable Sentinels. ";
   if (set_of(q).outlives_primary)
     return {Reply::Simple{"OK " + usable + "Quorum and failover authorization can be reached"}};
-  return Reply::error("NOQUORUM " + usable + "Without the primary no majority of the votes would be left");
+  return Reply::error("NOQUORUM " + usable +
+                      "Without the primary, too few voters would be left for a quorum");
 }
 
 Reply failover(const Question& q) {
@@ -132,8 +133,8 @@ Reply failover(const Question& q) {
 
 Reply set_elsewhere(const Question&) {
   return Reply::error(
-      "ERR this sentinel is part of a server and watches its set: swim.sentinel-name and the other swim.* "
-      "settings are in that server's configuration");
+      "ERR this Sentinel is part of a server and monitors only its set; change swim.sentinel-name and the "
+      "other swim.* settings at that server");
 }
 
 Reply config(const Question& q) {
@@ -174,11 +175,12 @@ Reply help(const Question&) {
   Reply::Array lines;
   for (const char* line :
        {"SENTINEL <subcommand> [<arg> ...]. PRIMARY may stand for MASTER. Subcommands are:",
-        "GET-MASTER-ADDR-BY-NAME <name>", "    Host and port of the primary.",
-        "MASTERS | MASTER <name> | REPLICAS <name> | SENTINELS <name>", "    The state of each.",
-        "CKQUORUM <name>", "    Whether the votes would do for a failover.", "FAILOVER <name> [COORDINATED]",
-        "    The best replica takes over, with every write.", "MYID", "    The id of this node.",
-        "PENDING-SCRIPTS", "    Runs of swim.sentinel-reconfig-script that are not over."}) {
+        "GET-MASTER-ADDR-BY-NAME <name>", "    Return the host and port of the primary.",
+        "MASTERS | MASTER <name> | REPLICAS <name> | SENTINELS <name>",
+        "    Return the state of the primary, its replicas or the other Sentinels.", "CKQUORUM <name>",
+        "    Check whether there is a quorum for a failover.", "FAILOVER <name> [COORDINATED]",
+        "    Fail over to the best replica without losing writes.", "MYID", "    Return the id of this node.",
+        "PENDING-SCRIPTS", "    Return the unfinished runs of swim.sentinel-reconfig-script."}) {
     lines.push_back({Reply::Simple{line}});
   }
   return {std::move(lines)};
@@ -242,7 +244,7 @@ Reply answer(const Subcommand& subcommand, const Question& question) {
   if (subcommand.needs != Needs::nothing && !names_set(question))
     return Reply::error("ERR No such master with that name");
   if (subcommand.needs == Needs::majority && question.port.watch.cut_off(question.now))
-    return Reply::error("NOQUORUM this server hears from no majority of its set; ask another one");
+    return Reply::error("NOQUORUM this server cannot reach a majority of its set; ask another one");
   return subcommand.answer(question);
 }
 

@@ -60,7 +60,7 @@ bool Watch::down(Instant now) const { return cut_off(now) || now >= lost_since_ 
 Reply Watch::fail_over(Instant now) {
   if (picture_.primary->id.is_nil())
     return Reply::error(
-        "ERR this set still follows a primary outside; SWIM.FOLLOW at one of its servers takes over");
+        "ERR this set still follows an external primary; run SWIM.FOLLOW TAKEOVER at one of its servers");
   if (wish_ || picture_.fenced || !picture_.promoted)
     return Reply::error("INPROG Failover already in progress");
   if (!picture_.heir || down(now)) return Reply::error("NOGOODSLAVE No suitable replica to promote");

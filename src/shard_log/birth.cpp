@@ -121,7 +121,7 @@ std::optional<ShardLog> ShardLog::recover(const Settings& settings, const Seat& 
   if (!state->replay(records)) return std::nullopt;
   state->promise.start_silence(now);
   if (state->ended) {
-    state->out.event(SeatEnded{"the shard went on without this node"});
+    state->out.event(SeatEnded{"the shard has removed this node"});
   } else if (state->lone_voter()) {  // what it has written is what is committed
     state->advance_commit(now, state->log.last());
     state->committed_known = true;

@@ -187,7 +187,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Promised& messag
                                    : std::pair(log.accepted(), log.last());
   if (std::pair(message.accepted, message.last) > own) {
     if (!sound(message)) {
-      out.note(NoteLevel::warning, "a promise brought a log that does not follow from ours: not counted");
+      out.note(NoteLevel::warning, "ignored a vote whose log is inconsistent with this node's log");
       return;
     }
     candidate->best = message;

@@ -98,7 +98,7 @@ void ShardLog::State::done(const Pending& proposal, contract::Outcome outcome, R
 
 void ShardLog::State::propose(Instant now, const Pending& proposal) {
   if (!is_member())
-    return done(proposal, contract::Outcome::failed, 0, "this node has no data seat in the shard");
+    return done(proposal, contract::Outcome::failed, 0, "this node is not a data member of the shard");
   if (proposal.bytes > settings.batch_bytes_max)
     return done(proposal, contract::Outcome::failed, 0, "the batch is too large");
   if (pending.size() >= pending_max)

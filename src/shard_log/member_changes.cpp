@@ -24,7 +24,7 @@ void ShardLog::State::request_member(Instant now, Ticket request, bool add, cons
   if (ended || vacant()) {
     const bool fulfilled = ended && !add && node == seat.node;
     request_done(request, fulfilled ? contract::Outcome::ok : contract::Outcome::unknown,
-                 fulfilled ? "" : "this seat is not a member of the shard", configuration.epoch);
+                 fulfilled ? "" : "this node is not a member of the shard", configuration.epoch);
     return;
   }
   requests[request] = {add, node, uuid, may_close, now, now};
@@ -191,7 +191,7 @@ std::vector<Voter> ShardLog::State::wanted_data(Instant now) {
     answer_change(change, contract::Outcome::unknown,
                   !has_room_for(data, change.node)
                       ? "the shard has too many members: forget those that are lost"
-                  : other ? "the node has another seat than the one to be added"
+                  : other ? "the node has rejoined since the request to add it"
                           : "the node to be added does not answer");
   }
   return data;

@@ -205,7 +205,7 @@ void ShardLog::State::try_start(Instant now) {
     }
     step_down(now);
     promise.release_lead(ballot, Instant::long_ago());
-    if (!finished.member) end_seat(now, finished.next, "the shard went on without this node");
+    if (!finished.member) end_seat(now, finished.next, "the shard has removed this node");
     return;
   }
   Leader fresh;
@@ -259,7 +259,7 @@ void ShardLog::State::on(Instant now, const NodeId& from, const Moved& message) 
   if (ended || vacant() || next.epoch <= configuration.epoch) return;
   if (find_voter(configuration, from) == nullptr && find_voter(next, from) == nullptr) return;
   if (find_voter(next, seat.node, seat.uuid) == nullptr)
-    return end_seat(now, next, "the shard went on without this node");
+    return end_seat(now, next, "the shard has removed this node");
   // An Install may be on its way. Once: who was installed and cannot lead says this for ever, and the others
   // may be the majority that has to finish the change (rules S1, S4 keep it safe).
   if (next.epoch <= waited_for) return;

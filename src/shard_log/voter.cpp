@@ -15,7 +15,8 @@ void ShardLog::State::note_lead(Instant now) {
 void ShardLog::State::step_down(Instant now) {
   note_lead(now);
   if (leading() != nullptr)
-    out.note(NoteLevel::info, "leads no more (ballot " + std::to_string(leading()->ballot.round) + ")");
+    out.note(NoteLevel::info,
+             "is no longer the leader (ballot " + std::to_string(leading()->ballot.round) + ")");
   role = Follower{};
   search = {};
 }
@@ -117,7 +118,7 @@ void ShardLog::State::accept(const Append& message) {
     if (!message.whole || message.base < log.snapshot().revision || message.base > log.last()) return;
     if (log.chain_at(message.base) != message.base_chain || !log.links(message.base, message.entries)) return;
     if (!agrees_with_committed(message.base, message.entries)) {
-      out.note(NoteLevel::warning, "a leader's log contradicts what is committed here: refused");
+      out.note(NoteLevel::warning, "rejected a leader's log, because it contradicts committed entries");
       return;
     }
     log.replace(message.base, message.entries, message.ballot);

@@ -143,7 +143,8 @@ ShardLog::State::WitnessChoice ShardLog::State::wanted_witness(Instant now, cons
   if (present && (is_to_leave(present->node) || (is_gone && is_primary()))) present.reset();
   if (!present && !told_no_witness && wants_witness(data.size())) {
     told_no_witness = true;
-    out.note(NoteLevel::warning, "no witness for a shard of two: no automatic failover");
+    out.note(NoteLevel::warning,
+             "this shard has two voters and no witness, so it cannot fail over automatically");
   }
   return {present, false};
 }

@@ -181,12 +181,12 @@ FileContents read_file(std::string_view bytes) {
   const auto first = record_at(bytes, 0);
   if (!first) {
     if (!is_begun(bytes) || valid_record_behind(bytes, 0))
-      return refused(0, bytes.size(), "is not ours or is damaged");
+      return refused(0, bytes.size(), "is damaged or has another format");
     contents.torn = true;
     return contents;
   }
   if (first->substr(0, magic.size()) != magic || first->size() <= magic.size()) {
-    return refused(0, bytes.size(), "is not ours: no magic");
+    return refused(0, bytes.size(), "has no valid header");
   }
   if (static_cast<std::uint8_t>((*first)[magic.size()]) != file_version().major)
     return refused(0, bytes.size(), "has an unknown version");

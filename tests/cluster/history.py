@@ -205,7 +205,7 @@ NAMED = re.compile(r" (\d+ \w+ \d+ [\d:.]+) \S <swim> the shard's log names this
 ELECTED = re.compile(r" (\d+ \w+ \d+ [\d:.]+) \S Failover election won")
 
 
-AGAIN = re.compile(r" (\d+ \w+ \d+ [\d:.]+) \S <swim> promoted: the settled log and a live lease make this node primary")
+AGAIN = re.compile(r" (\d+ \w+ \d+ [\d:.]+) \S <swim> promoted: ")
 
 
 def said(server, pattern):

@@ -135,7 +135,7 @@ def test_a_copy_that_nobody_has_announced():
         wait_until(lambda: primary.cluster_info()["swim_in_sync_replicas"] == "1", "the shard keeps what was confirmed")
         open_slot(slot, primary, target)
         late = ["RESTORE", key, 0, dump]
-        wait_until(lambda: "has not said that it moves this key" in str(target.connect().ask(*late)), "it is refused")
+        wait_until(lambda: "has not announced the migration of this key" in str(target.connect().ask(*late)), "it is refused")
         equal(target.call("CLUSTER", "COUNTKEYSINSLOT", slot), 0, "and not written")
         equal(target.connect().pipeline([["ASKING"], late])[1], "OK", "who says ASKING knows that the source has none")
 

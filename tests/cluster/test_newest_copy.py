@@ -507,7 +507,7 @@ def test_an_automatic_migration_evicts_nothing():
     staying.call("CONFIG", "SET", "maxmemory", int(staying.fields("INFO", "memory")["used_memory"]) + 5_000_000)
     shut_down(leaving)
     equal(staying.fields("INFO", "stats")["evicted_keys"], "0", "evicted keys")
-    check("nobody has taken slots" in leaving.log(), "the server that left kept its slots")
+    check("no other shard has taken slots" in leaving.log(), "the server that left kept its slots")
 
 
 @pytest.mark.namespaces

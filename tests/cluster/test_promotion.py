@@ -88,7 +88,7 @@ def test_promote_waits_for_a_copy_that_is_being_loaded():
         cluster.kill([primary, loading])
         loading.config |= {"key-load-delay": 100_000, "loading-process-events-interval-bytes": 1024}
         loading.start(wait=False)
-        wait_for_status(ready, "loads its data")
+        wait_for_status(ready, "loading its data")
         check_refusal(ready, PROMOTE, "is still loading")
 
 

@@ -272,7 +272,7 @@ def test_scaling_keeps_a_copy_of_each_shard_in_each_region():
             server.call("CONFIG", "SET", "swim.shards", 1)
         (primary := cluster.east.primary()).terminate()
         primary.wait_exit(LIMIT_S)
-        check("Before this server ends, slots" not in primary.log(), "a shutdown has dissolved a shard with a remote replica")
+        check("Before this server exits, slots" not in primary.log(), "a shutdown has dissolved a shard with a remote replica")
 
 
 def test_scaling_down_keeps_the_only_shard_of_a_home():

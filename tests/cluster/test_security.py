@@ -160,13 +160,13 @@ def test_another_secret_or_none_stays_out_and_both_sides_say_why():
         for outsider in (other, none, elsewhere):
             meet(outsider, cluster[0])
             meet(cluster[1], outsider)
-        logged(cluster[0], "under a key that is not in this node's keyring")
-        logged(cluster[0], "not sealed with a cluster secret")
+        logged(cluster[0], "with a key that is not in this node's keyring")
+        logged(cluster[0], "not encrypted with a cluster secret")
         logged(cluster[0], "another swim.cluster-name")
         logged(other, "refuses this node (it does not have the cluster secret that this node uses)")
-        logged(none, "refuses this node (it has a cluster secret, this node does not use one)")
-        logged(elsewhere, "refuses this node (its swim.cluster-name is another)")
-        logged(none, "and this node was given none")
+        logged(none, "refuses this node (it has a cluster secret, but this node has none)")
+        logged(elsewhere, "refuses this node (it has another swim.cluster-name)")
+        logged(none, "encrypted with a cluster secret, but this node has none")
         logged(cluster[1], "refuses this node (it does not have the cluster secret that this node uses)")
         for server in cluster:
             equal(len(server.nodes()), 3, f"nodes that {server} knows")
@@ -306,7 +306,7 @@ def test_protected_mode_keeps_the_bus_to_this_machine():
 
         check(knock(), "a connection from outside is closed")
         wait_until(lambda: refusals(server)["refused_protected_mode"] >= 2, "refused and counted")
-        logged(server, "in protected mode")
+        logged(server, "protected mode is on")
         equal(server.call("CONFIG", "SET", "requirepass", "a password"), "OK", "a password")
         client = server.connect()
         client.call("AUTH", "a password")

@@ -153,7 +153,7 @@ def test_a_second_sidecar_waits_for_the_end_of_the_first():
         primary, replica, _ = cluster
         first = primary.sidecars[0]
         Sidecar(primary, first.socket).start()
-        wait_until(lambda: "this one waits for its end" in primary.log(), "the second one waits")
+        wait_until(lambda: "this one waits for it to exit" in primary.log(), "the second one waits")
         first.process.terminate()
         equal(first.process.wait(30), 0, "the exit code after SIGTERM")
         wait_until(lambda: primary.log().count("a sidecar is attached: ") == 2, "the second one is attached")

@@ -123,7 +123,7 @@ def test_two_servers_alone():
         kill(cluster[0])
         takes_over(cluster[1])
         ends(cluster[0], "when its vote has gone")
-        check("nobody needs its vote any more" in cluster[0].log(), "the log says so")
+        check("its vote is no longer needed" in cluster[0].log(), "the log says so")
         takes_over(cluster[1])
 
 

@@ -42,7 +42,7 @@ def test_reconfig_script(machine):
     machine.run(f"chmod 755 {SCRIPT}")
     with configured_units(machine, 3, "swim.slots no", f"swim.sentinel-reconfig-script {SCRIPT}") as units:
         check(not machine.succeeds(f"systemctl start {units.names}"), "the servers refuse to start")
-        machine.run(f"systemctl stop {units.names}; grep 'is no file that this server may execute' /var/log/valkey/*.log")
+        machine.run(f"systemctl stop {units.names}; grep 'is not a file that this server may execute' /var/log/valkey/*.log")
         drop_in = re.search(r"^```ini\n(.*?)^```", (ROOT / "docs/installing.md").read_text(), re.M | re.S)[1]
         machine.write("/etc/systemd/system/valkey-server@.service.d/override.conf", drop_in)
         units.start()

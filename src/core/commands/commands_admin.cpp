@@ -11,7 +11,7 @@ namespace {
 constexpr Duration admin_limit = seconds(5);   // MEET and RESET have 2 s of their own in the provider
 constexpr Duration log_patience = seconds(2);  // until the own log is known
 constexpr std::int64_t bus_offset = 10'000;
-constexpr const char* log_unknown = "ERR this node does not know yet what its shard's log says, try again";
+constexpr const char* log_unknown = "ERR this node has not caught up with its shard log yet, try again";
 using Ended = std::function<void(bool ok)>;
 
 Ticket submit(Components& c, const Invocation& call, contract::Operation operation, Ended ended) {

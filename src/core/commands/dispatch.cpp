@@ -26,7 +26,7 @@ std::optional<Reply> view_outside(const Components& c, Command command, const Ca
   const bool tells_all = command == Command::slots || command == Command::shards || command == Command::nodes;
   if (!tells_all) return std::nullopt;
   if (c.cutover.following.is_starting())
-    return Reply::error("LOADING this server looks for its place in the cluster that swim.follow names");
+    return Reply::error("LOADING this server is still choosing which primary of swim.follow to replicate");
   const auto is_here = [](auto owner) { return owner != RoutingTable::unowned; };
   if (!c.local.table.outside || std::ranges::any_of(c.local.table.owner, is_here)) return std::nullopt;
   const auto* topology = c.cutover.following.topology();

@@ -150,7 +150,8 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Advancing& phase, c
       force_ && pending.empty() && missing.any() && (in.unserved & ~missing).none())
     return conclude(phase, "ERR only some slots are served here: " + phase.shortfall);
   if (is_late)
-    return conclude(phase, "ERR some slots are still on their way: SWIM.FOLLOW tells what they wait for");
+    return conclude(
+        phase, "ERR some slots have not been taken over yet; SWIM.FOLLOW shows what they are waiting for");
   if (!is_time_to_send(in.now, resend_interval, phase.deadline, out)) return std::nullopt;
   for (const auto& node : pending) {
     Request request{id_, phase.goal, false, force_};

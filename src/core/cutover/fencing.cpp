@@ -36,7 +36,7 @@ void Fencing::on_probe(const ServerAddress& server, const ServerResponse& respon
   out_.warn(
       server.text() +
       (is_native ? " was started without this module and" : " belongs to the old cluster and") +
-      " wants to serve slots that are served here: they are deleted there. " +
+      " claims slots that are served here, so those slots are being unassigned there. " +
       (is_native ? "Start it with the module" : "SWIM.FOLLOW DEMOTE makes that cluster follow this one"));
   client_.send(s_.fence_probe,
                {.to = server, .commands = std::move(commands), .lane = ServerRequest::Lane::probe},

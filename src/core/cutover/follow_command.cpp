@@ -111,9 +111,10 @@ void FollowCommand::takeover_command(const Invocation& call, bool force) {
     const auto* outcome = running ? running->outcome() : nullptr;
     if (outcome == nullptr && !late) return false;
     is_outcome_unread_ = outcome == nullptr;
-    out_.reply(kept.ticket, outcome != nullptr
-                                ? reply_of(*outcome)
-                                : Reply::error("ERR the takeover goes on: SWIM.FOLLOW tells how far it is"));
+    out_.reply(kept.ticket,
+               outcome != nullptr
+                   ? reply_of(*outcome)
+                   : Reply::error("ERR the takeover is still in progress; SWIM.FOLLOW shows how far it is"));
     return true;
   };
   if (!again(call, false)) waits_.keep(call, now_ + timeout, std::move(again));
@@ -218,14 +219,16 @@ void FollowCommand::run(const Invocation& call) {
   if (words.size() > 1 && !takes_over && !demotes && !is("json") && !is("end") && !is("resync"))
     return refuse("ERR syntax error, only JSON, TAKEOVER [FORCE], DEMOTE, RESYNC or END may follow FOLLOW");
   if ((takes_over || demotes) && !call.caller.can_block)
-    return refuse("ERR this takes a moment, which a transaction and a script cannot wait");
+    return refuse(
+        "ERR this command has to wait for other servers, so it cannot run in a transaction or a script");
   if (demotes) return demote_command(call);
   if (uses_.following.source_servers().empty() && !(is("end") && cutover_record(local_) != nullptr))
     return refuse(local_.leased()
                       ? "ERR swim.follow names no other cluster"
                       : "ERR swim.follow names no other cluster, and a demotion is not known until this "
                         "shard has a majority. If that is lost, set swim.follow and restart this server");
-  if (uses_.following.was_ended()) return refuse("ERR this server follows nobody any more: SWIM.FOLLOW END");
+  if (uses_.following.was_ended())
+    return refuse("ERR this server has stopped following, because of SWIM.FOLLOW END");
   if (is("end")) return out_.reply(call.ticket, end_command());
   if (is("resync")) return out_.reply(call.ticket, resync_command());
   if (takes_over) return takeover_command(call, force);

@@ -72,7 +72,8 @@ void add_native_replicas(const LocalNode& local, const source::Topology& source,
     };
     if (std::ranges::none_of(local.view.members(), is_at))
       result.missing.push_back(
-          replica + " is a replica there still, and could become primary: restart it with this module");
+          replica +
+          " is still a replica in the source, and could become primary: restart it with this module");
   }
 }
 
@@ -132,7 +133,7 @@ Readiness Assessor::assess(const Reports& reports) const {
   if (const auto* source = following_.topology()) {
     add_source(reports, *source, result);
   } else {
-    result.missing.push_back("no server of swim.follow tells its cluster" +
+    result.missing.push_back("no server in swim.follow has reported its topology" +
                              (monitor.last_error().empty() ? "" : " (" + monitor.last_error() + ")"));
     for (const auto& [node, report] : reports) {
       if (!report.primary.empty())

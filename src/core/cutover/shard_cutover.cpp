@@ -181,7 +181,7 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
   if (!error.empty()) return fail_unless_forced(error, Releasing{});
   const auto state = source::parse_server_state(response->replies[2], response->replies[1]);
   if (!state || !state->position) {
-    const std::string reason = "it is no primary any more";
+    const std::string reason = "it is no longer a primary";
     return in.source_failed_over ? fail(reason, Releasing{}) : fail_unless_forced(reason, Releasing{});
   }
   const auto& slots = record_.source.slots;
@@ -333,7 +333,7 @@ ShardCutover::Next ShardCutover::after_inspection(const source::ServerState& sta
 ShardCutover::Phase ShardCutover::after_silence(const Inspecting& phase, const ServerResponse& response,
                                                 const Input& in) {
   if (in.source_failed_over && !in.log_has_slots)
-    return fail("another primary there has its slots by now", Releasing{});
+    return fail("another primary of the source now owns its slots", Releasing{});
   // Nothing is lost if the primary has died during the pause, and has no replica that could take its place.
   const auto& pause = phase.pause;
   const bool is_dead = response.refused || !VSWIM_UNIT_RULE(cutover_needs_refusal);

@@ -134,7 +134,7 @@ void Takeover::send_to_source(ServerCommands commands) {
                      .commands = std::move(commands),
                      .lane = ServerRequest::Lane::cutover},
                     [this](const ServerResponse& response) {
-                      const ServerResponse gone{response.id, {}, "it runs this module by now", true};
+                      const ServerResponse gone{response.id, {}, "it now runs this module", true};
                       machine_.on_response(is_from_member(local_, response) ? gone : response);
                     });
 }
@@ -198,7 +198,8 @@ void Takeover::complete_with_others() {
   if (unserved.all() || (shard->slots & unserved).none() || source_answers_for(~unserved)) return;
   if (!engine_.link_up || uses_.safeguards.has_rejected_writes()) return;
   if (machine_.is_idle())
-    out_.notice("others have their slots here by now: taking those of " + shard->primary.text());
+    out_.notice("other shards have already been taken over, so this server takes over the slots of " +
+                shard->primary.text());
   machine_.advance_to(Stage::complete, {shard->primary, shard->slots});
 }
 
@@ -240,7 +241,7 @@ std::optional<std::pair<NodeId, Report>> Takeover::step() {
   auto out = machine_.step(input_of());
   if (out.has_paused)
     out_.notice("writes are paused at " + machine_.record().source.primary.text() +
-                ", and all of it is here");
+                ", and this server has received all of them");
   if (!out.request.empty()) send_to_source(std::move(out.request));
   if (out.write != Write::nothing) write_to_log(out.write);
   if (out.wants_offset) out_.want_report();

@@ -122,7 +122,7 @@ void Election::decide(Instant since) {
              !uses_.proposer.propose(self.node, [this](const auto& done) { on_proposed(done); })) {
     s_.phase = Waiting{clock_.in(retry_delay)};
   } else {
-    out_.notice("failover: standing for primary of this shard with replication offset " +
+    out_.notice("failover: starting an election for this shard with replication offset " +
                 std::to_string(self.offset));
     s_.phase = Proposing{};
   }

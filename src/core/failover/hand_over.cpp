@@ -31,7 +31,7 @@ void HandOver::revert(const std::string& reason) {
   s_.phase = Reverting{clock_.in(retry_delay)};
   proposer_.propose(local_.self(), [this](const contract::Completed& done) {
     if (!holds<Reverting>(s_.phase) || !succeeded(done) || is_fenced()) return;
-    out_.notice("failover: this node stays primary, writes go on");
+    out_.notice("failover: this node stays primary and resumes writes");
     s_.is_in_doubt = false;
     s_.phase = Idle{};
   });

@@ -49,7 +49,7 @@ void Initiator::abort(const std::string& reason) {
 Reply Initiator::run_command(const Arguments& arguments) {
   if (arguments.size() == 2 && equal_ignoring_case(arguments[1], "abort")) {
     if (!is_commanded()) return Reply::error("ERR No failover in progress.");
-    abort("is aborted by a user");
+    abort("was aborted by a user");
     return Reply::ok();
   }
   Options options;

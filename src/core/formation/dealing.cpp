@@ -54,7 +54,7 @@ void Dealing::deal(std::vector<PlacedServer> servers) {
   std::partition(servers.begin(), servers.end(), [&](const auto& one) { return one.id == local_.self(); });
   auto shards = choose_primaries(servers, policy_.initial_shards(), settings_.confirming_replicas);
   if (shards.size() < policy_.initial_shards()) return;
-  out_.notice(std::to_string(grants.size()) + " servers agree: dealing out the slots");
+  out_.notice(std::to_string(grants.size()) + " servers agree: assigning the slots");
   write(Dealt{std::move(shards)});
 }
 
@@ -112,7 +112,7 @@ void Dealing::on_message(const NodeId& from, const DealQuestion& request) {
     return s_.settings_warning(out_, NoteLevel::warning,
                                local_.name_of(from) + " has other values of swim.shards and swim.replicas (" +
                                    std::to_string(request.shards) + ", " + std::to_string(request.replicas) +
-                                   "): they form no cluster together");
+                                   "), so it does not form a cluster with this server");
   const Granted wanted{request.shard, request.number};
   if (const auto* given = logged_as<Granted>(log_); given != nullptr && *given == wanted)
     return out_.send(from, DealGrant{wanted.dealer, wanted.number});
@@ -154,7 +154,7 @@ void Dealing::take_dealt_slots() {
   SlotSet slots;
   for (Slot slot = range.first; slot <= range.last; ++slot) slots[slot] = local_.claim_seen(slot) == 0;
   if (slots.none()) return;
-  out_.notice("taking the slots " + slots_text(slots) + " as they were dealt");
+  out_.notice("taking the slots " + slots_text(slots) + " as they were assigned");
   jobs_.add({.add = slots});
 }
 

@@ -20,7 +20,7 @@ void Newcomer::review_join(const contract::JoinReview& review) {
   const bool is_preferred =
       !local_.cluster_has_slots() && (has_slots || (review.lower && review.members.size() > 1));
   if (join_ != review.ticket || local_.alone() || is_preferred) return disputes_.review_join(review);
-  out_.operate(contract::JoinVerdict{review.ticket, false, "that cluster comes to this one"});
+  out_.operate(contract::JoinVerdict{review.ticket, false, "that cluster joins this one instead"});
 }
 
 bool Newcomer::is_free() const {

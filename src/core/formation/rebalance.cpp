@@ -138,7 +138,7 @@ bool Rebalance::give_all_away() {
     return false;
   if (s_.emptying && s_.emptying->slots_before == own.count()) {
     s_.emptying->has_given_up = true;
-    out_.warn("shutdown: nobody has taken slots " + slots_text(own) +
+    out_.warn("shutdown: no other shard has taken slots " + slots_text(own) +
               ": they are not served until this server is back");
     return false;
   }
@@ -151,7 +151,7 @@ bool Rebalance::give_all_away() {
   };
   if (all_serve(local_, picture) && std::ranges::all_of(picture.shards, is_complete) &&
       give(plan_moves_at_home(local_, others, {{local_.shard(), own}}),
-           "shutdown: nobody else has this shard's data. Before this server ends, slots "))
+           "shutdown: no other server has this shard's data. Before this server exits, slots "))
     s_.emptying = {own.count()};
   return s_.emptying && now_ < s_.gave_at + taker_timeout;
 }

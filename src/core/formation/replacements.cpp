@@ -29,7 +29,7 @@ std::string Replacements::why_gone_for_good(const NodeId& node) const {
   const auto& members = view_.members_of(shard);
   // If it still shared a shard, it would lack a quorum when it came back after being forgotten.
   if (local_.is_draining(node) && local_.slots_of(shard).none() && members.size() == 1)
-    return now_ >= failed_since_.at(node) + usual_delay ? " was drained, and has ended" : "";
+    return now_ >= failed_since_.at(node) + usual_delay ? " was drained, and has stopped" : "";
   // If no member of its shard is left, that may have given its slots away, and its servers may come back as they were. If they
   // were forgotten, they would begin anew, and a majority of them could form a second cluster. That does not
   // apply if a takeover has replaced the shard.
@@ -73,7 +73,8 @@ void Replacements::begin_anew_if_all_are_lost() {
     return;
   const auto founders = policy_.founders(healthy_servers(local_), 0);
   if (founders.empty() || std::ranges::min(founders, {}, &PlacedServer::id).id != local_.self()) return;
-  out_.warn("all servers of the set have lost their disks: it begins anew with this server's data");
+  out_.warn(
+      "all servers of the set have lost their disks, so the set is formed again with this server's data");
   jobs_.add({.add = SlotSet().set()});
 }
 

@@ -121,7 +121,7 @@ std::string event_text(const Event& event) {
   const auto who = list_text(event);
   const bool several = event.count > 1;
   switch (event.kind) {
-    case EventKind::started: return who + " started, and knows of little before";
+    case EventKind::started: return who + " started; earlier events may be missing";
     case EventKind::joined: return who + " joined the cluster";
     case EventKind::forgotten: return who + (several ? " were" : " was") + " forgotten";
     case EventKind::failed: return who + " failed";
@@ -134,7 +134,7 @@ std::string event_text(const Event& event) {
     case EventKind::no_majority: return "the shard of " + event.from + " lost the majority of its voters";
     case EventKind::majority: return "the shard of " + event.from + " has a majority of its voters again";
     case EventKind::witness:
-      return event.nodes.empty() ? "the shard of " + event.from + " has no witness any more"
+      return event.nodes.empty() ? "the shard of " + event.from + " no longer has a witness"
                                  : "the shard of " + event.from + " has " + who + " as witness";
     case EventKind::dropped: return dropped_event_text(event);
   }

@@ -50,10 +50,12 @@ void Exports::cancel_all(const Invocation& call) {
     if (std::ranges::any_of(jobs_,
                             [](const auto& one) { return one.second.is_cancelled && !one.second.fence; }))
       return false;
-    out_.reply(client,
-               local_.primary_here
-                   ? Reply::ok()
-                   : Reply::error("ERR this node is not primary now, nothing is known to be cancelled"));
+    out_.reply(
+        client,
+        local_.primary_here
+            ? Reply::ok()
+            : Reply::error(
+                  "ERR this node is no longer the primary, so the migrations may not have been cancelled"));
     return true;
   });
 }
@@ -83,12 +85,12 @@ void Exports::step_open(const JobId& id, const ExportRegister& reg, Job& job) {
   if (slots_where(local_, reg.slots, [](const SlotEntry& one) {
         return one.state != SlotState::active;
       }).any())
-    job.fail("slots of it are not this shard's any more");
+    job.fail("some of its slots no longer belong to this shard");
   if (view_.members_of(reg.target).empty()) job.fail("the target shard is gone");
   if (successor_of(local_, reg.target) && VSWIM_RULE(export_to_replaced_shard)) job.fail(replaced_target);
   if (!settings_.migration_obstacle.empty()) job.fail(settings_.migration_obstacle);
   if (job.puller.is_nil() && !local_.has_live_member(reg.target))
-    job.fail("Unable to connect to target node: Connection refused, nobody of its shard is alive");
+    job.fail("Unable to connect to target node: Connection refused, no node of its shard is alive");
   if (now_ >= job.heard_at + settings_.migration_silence)
     job.fail("Timed out after too long with no interaction");
   if (job.copy && job.copy->stage == ExportCopy::Stage::paused) job.progress_at = now_;
@@ -136,7 +138,7 @@ void Exports::step_fenced(const JobId& id, const ExportRegister& reg, Job& job) 
   fence.next_abandon = now_ + abandon_interval;
   if (!job.is_abandoning()) {
     fence.abandon_nonce = draw_session(rng_);
-    records_.update(id, false, "failover-paused", "the target takes long: it is asked to give up");
+    records_.update(id, false, "failover-paused", "the target is taking too long, so it is asked to abort");
   }
   end_attempt(job);
   if (const auto primary = view_.primary_of(reg.target))

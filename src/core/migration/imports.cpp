@@ -58,7 +58,7 @@ void Imports::give_up(const JobId& id, ImportRegister reg, Job& job) {
 void Imports::step_taking(const JobId& id, const ImportRegister& reg, Job& job) {
   if (!operations_.may_follow(job.write)) return;
   auto& error = job.attempt.error;
-  if (being_taken(local_, reg) != reg.slots) error = "slots of it were given away meanwhile";
+  if (being_taken(local_, reg) != reg.slots) error = "some of its slots have moved to another shard";
   if (job.contact_at == Instant{}) job.contact_at = now_;
   if (now_ >= job.contact_at + settings_.migration_silence && error.empty())
     error = "Timed out after too long with no interaction";
@@ -144,7 +144,7 @@ void Imports::step(bool ends_inherited) {
 
 // Returns nothing if the offer can be accepted, and an empty text if it can be when it is repeated.
 std::optional<std::string> Imports::why_refused(const MigrationOffer& offer) const {
-  if (local_.is_stopping()) return "that server is about to end";
+  if (local_.is_stopping()) return "that server is shutting down";
   if (settings_.confirming_replicas > 0 && local_.only_member() && !log_.slots().owns_any())
     return "that server has no replica, so swim.min-sync-replicas would make it refuse all writes";
   if (std::ranges::find(table_.mode, SlotMode::importing) != table_.mode.end())
@@ -162,8 +162,7 @@ std::optional<std::string> Imports::why_refused(const MigrationOffer& offer) con
   for (const auto& [id, entry] : log_.imports()) being_dropped |= left_of_copy(local_, entry.value);
   if (const auto left = occupied & ~being_dropped; left.any())
     return "slots " + slots_text(left) +
-           " hold keys there that were left behind when they went: move these first, or delete them by "
-           "CLUSTER FLUSHSLOT";
+           " have leftover keys there: move those first, or delete them with CLUSTER FLUSHSLOT";
   return occupied.any() ? std::optional<std::string>("") : std::nullopt;
 }
 

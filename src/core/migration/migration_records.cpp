@@ -43,8 +43,7 @@ void MigrationRecords::on_promotion() {
 void MigrationRecords::on_demotion() {
   for (const auto& record : records_) {
     if (!record.import)
-      update(record.job, false, "failed",
-             "Slots are no longer owned by myself: the shard's primary is another");
+      update(record.job, false, "failed", "Slots are no longer owned by myself: the shard has a new primary");
   }
 }
 

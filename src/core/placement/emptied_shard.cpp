@@ -18,7 +18,7 @@ bool has_its_primary(const LocalNode& local) {
 void EmptiedShard::become_free(bool is_unneeded) {
   if (!is_unneeded) since_ = now_;
   if (now_ < since_ + turn_of_replicas) return;
-  out_.notice("this shard has no slots: leaving it, to be of use elsewhere");
+  out_.notice("this shard has no slots: leaving it, so that this server can join another one");
   changes_.relocation.leave();
 }
 

@@ -74,24 +74,24 @@ std::vector<PlacedServer> Policy::founders_of_set(std::vector<PlacedServer> serv
                  " servers of swim.seeds see each other, and this one sees " + std::to_string(seeds) +
                  " of them, itself included");
   if (servers.size() < 2)
-    return waits("a second server is there: name both in swim.seeds, or CLUSTER MEET it");
+    return waits("a second server has joined; name both in swim.seeds, or use CLUSTER MEET");
   std::vector<PlacedServer> empty, with_functions, with_keys;
   for (auto& server : servers) {
     const auto* info = view_.info(server.id);
     if (info != nullptr && !may_keep_set(local_, server.id)) continue;
     if (info == nullptr || !info->brings_keys)
-      return waits(local_.name_of(server.id) + " has told whether it has keys");
+      return waits(local_.name_of(server.id) + " has reported whether it has keys");
     auto& without_keys = info->brings_functions ? with_functions : empty;
     (*info->brings_keys ? with_keys : without_keys).push_back(std::move(server));
   }
   auto newest = with_newest_copy(view_, with_keys);
   if (newest.empty() && !with_keys.empty())
-    return waits("only one server has keys, and both " + local_.name_of(with_keys[0].id) + " and " +
+    return waits("only one server has keys, but both " + local_.name_of(with_keys[0].id) + " and " +
                  local_.name_of(with_keys[1].id) +
-                 " have some. It is not known which copy is the newest: say FLUSHALL to those whose data is "
-                 "not wanted");
+                 " have some. It is not known which copy is the newest: run FLUSHALL on the servers whose "
+                 "data you do not need");
   if (with_keys.empty() && with_functions.empty() && empty.empty())
-    return waits("a server with swim.slots no is there that is no arbiter");
+    return waits("a server with swim.slots no has joined that is not an arbiter");
   s_.obstacle.clear();
   return most_preferred(local_, !newest.empty() ? newest : with_functions.empty() ? empty : with_functions);
 }
@@ -115,10 +115,9 @@ std::optional<ShardId> Policy::shard_for_free_server(
   const auto primary = shard ? view_.primary_of(*shard) : std::nullopt;
   if (engine_.keys == 0 || (primary && has_all_of(view_.info(*primary), view_.info(local_.self()))))
     return shard;
-  report_obstacle(
-      NoteLevel::warning,
-      "this server has keys that are not the set's, and serves nothing: after FLUSHALL here it becomes "
-      "a replica");
+  report_obstacle(NoteLevel::warning,
+                  "this server has keys that are not the set's, so it serves nothing; after FLUSHALL it "
+                  "becomes a replica");
   return std::nullopt;
 }
 

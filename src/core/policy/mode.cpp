@@ -43,9 +43,10 @@ void Policy::enable(const Invocation& call, bool is_enabled) {
   if (settings_.slots)
     return refuse("ERR this server has swim.slots yes, so its clients always see a cluster");
   if (!call.caller.can_block)
-    return refuse("ERR this takes a moment, which a transaction and a script cannot wait");
+    return refuse(
+        "ERR this command has to wait for other servers, so it cannot run in a transaction or a script");
   if (!local_.primary_here || !local_.leased() || !log_.slots().owns_any())
-    return refuse("ERR say this to the primary");
+    return refuse("ERR send this command to the primary");
   if (operations_.in_flight(s_.enabling)) return refuse("TRYAGAIN CLUSTER ENABLE is under way");
   if (!is_enabled && !one_shard_has_all(local_)) return refuse("ERR move all slots to this shard first");
   auto write = local_.log_write(enabled_key, is_enabled ? std::optional<std::string>("yes") : std::nullopt);
@@ -54,7 +55,7 @@ void Policy::enable(const Invocation& call, bool is_enabled) {
   s_.enabling = operations_.write_log({std::move(write)}, [this, client = call.ticket](const auto& done) {
     out_.invalidate_routing();
     if (succeeded(done)) return out_.reply(client, Reply::ok());
-    out_.refuse(client, "ERR the shard log did not confirm it: say it again");
+    out_.refuse(client, "ERR the shard log did not confirm the change; repeat the command");
   });
   out_.invalidate_routing();
 }

@@ -136,7 +136,7 @@ void Role::order(EngineState::Role role) {
 
 void Role::promote() {
   if (holds<Promote>(local_.engine.last_role) && now_ < local_.engine.last_role_at + repeat_interval) return;
-  out_.notice("promoted: the settled log and a live lease make this node primary");
+  out_.notice("promoted: the shard log names this node as primary, and it holds a lease");
   // A primary of another cluster has no id here, and cannot take over.
   if (const auto* last = followed(local_))
     s_.inheritance = copy_.is_current() && !last->primary.is_nil() ? std::optional(Inheritance{last->primary})

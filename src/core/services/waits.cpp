@@ -20,7 +20,8 @@ void Waits::limit(std::optional<CommandTicket> client, Duration timeout) {
   add(client, clock_.now + timeout, [this, client](bool late) {
     if (late)
       out_.refuse(client,
-                  "ERR no answer from the cluster in time; the operation goes on, but may still fail");
+                  "ERR no answer from the cluster in time; the operation is still in progress, and may yet "
+                  "succeed or fail");
     return late;
   });
 }

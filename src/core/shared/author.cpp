@@ -131,10 +131,11 @@ void Author::step_commit() {
   const auto details = problems_text();
   if (!is_majority(attempt_->acceptances))
     return finish(Reply::error(
-        "UNCERTAIN the change may or may not stand, because no majority has confirmed it; repeat it" +
+        "UNCERTAIN the change may or may not take effect, because no majority has confirmed it; repeat it" +
         (details.empty() ? "" : ". " + details)));
-  finish(details.empty() ? Reply::ok()
-                         : Reply::error("PARTIAL the change stands, but is not complete yet. " + details));
+  finish(details.empty()
+             ? Reply::ok()
+             : Reply::error("PARTIAL the change is committed, but is not complete yet. " + details));
 }
 
 std::string Author::problems_text() {

@@ -55,7 +55,7 @@ void Disputes::give_up(SlotJob job, const ShardId& winner) {
     out_.warn("giving up slots " + slots + to + ", whose log holds the higher claim");
   } else if (const auto left = with_keys(local_, job.remove); left.any()) {
     out_.warn("slots " + slots_text(left) + " went" + to +
-              " before all of their keys were moved: the keys stay here, not served");
+              " before all of their keys were moved; the remaining keys stay here, but are not served");
   } else {
     out_.note(NoteLevel::debug, "slots " + slots + " went" + to);
   }

@@ -22,7 +22,8 @@ std::optional<NodeId> target_of(const LocalNode& local, Slot slot) {
 void LeavingKeys::request(CommandTicket client, MovingKeys keys, Duration timeout) {
   if (!local_.primary_here) return out_.refuse(client, cluster_down);
   if (moving_keys_text(keys).size() / 2 > moving_names_bytes_max)
-    return out_.refuse(client, "ERR the names of these keys are too long together, move fewer at once");
+    return out_.refuse(client,
+                       "ERR the total length of these key names is too large; migrate fewer keys at once");
   s_.requests.push_back({client, std::move(keys), now_ + timeout});
 }
 
@@ -44,7 +45,7 @@ void LeavingKeys::write(std::optional<std::string> names) {
         if (s_.write != done.ticket || !holds<Logging>(s_.phase)) return;
         if (done.outcome == contract::Outcome::stale) return void(s_.phase = Idle{});
         if (!succeeded(done) || !done.revision)
-          return give_up("ERR the shard's log refused to name the keys: " + done.text);
+          return give_up("ERR the keys could not be recorded in the shard log: " + done.text);
         s_.number = done.revision->minor;
         s_.phase = Announcing{};
         s_.next_request = now_;
@@ -77,7 +78,7 @@ void LeavingKeys::announce() {
   const auto& first = s_.requests.front();
   if (out_.has_client(first.client) && target_of(local_, s_.keys.slot) && !clock_.due(first.deadline))
     return ask_target(s_.keys, false);
-  give_up("IOERR the primary that is to have slot " + std::to_string(s_.keys.slot) +
+  give_up("IOERR the target primary of slot " + std::to_string(s_.keys.slot) +
           " does not answer, nothing was moved");
 }
 
@@ -108,7 +109,7 @@ void LeavingKeys::step() {
   if (holds<Announcing>(s_.phase)) announce();
   const auto is_overdue = [&](const Request& one) {
     if (out_.has_client(one.client) && !clock_.due(one.deadline)) return false;
-    out_.refuse(one.client, "IOERR a MIGRATE before this one has not ended in time, nothing was moved");
+    out_.refuse(one.client, "IOERR an earlier MIGRATE has not finished in time, nothing was moved");
     return true;
   };
   const auto waiting = s_.requests.begin() + (holds<Logging, Announcing>(s_.phase) ? 1 : 0);

@@ -96,7 +96,7 @@ void SlotJobs::finish(const SlotJob& job) {
 std::string SlotJobs::why_refused(const SlotJob& job) const {
   const auto name = [](Slot slot) { return "slot " + std::to_string(slot); };
   if (!local_.primary_here)
-    return "this node is not the primary of its shard with a live lease, try again later";
+    return "this node is not the primary of its shard or has no lease, try again later";
   if (job.change && !may_change(*job.change, log_.slots().at(job.change->slot)))
     return name(job.change->slot) + " changed meanwhile, try again";
   if (const auto slot = unfinished_drop(local_, job))

@@ -67,7 +67,7 @@ void compare_users(const std::string& source, const Reply& source_reply, const R
                    const Users& earlier, ConfigurationDifference& found) {
   if (!reply_error(source_reply).empty()) {
     found.remarks.push_back("users of " + source + " may not be read" + refusal_of(source_reply) +
-                            ": allow ACL LIST to primaryuser there, or see to it that this server has them");
+                            ": allow ACL LIST to primaryuser there, or create those users on this server");
     return;
   }
   const auto own = users_in(own_reply);

@@ -42,7 +42,7 @@ Reply events_reply(const std::deque<Event>& all, std::size_t count, bool wants_j
   if (wants_json) return Reply::bulk(events_json(last));
   std::string text;
   for (const auto& event : last) text += time_text(event.at_ms) + "  " + event_text(event) + "\n";
-  return text_reply(text.empty() ? "nothing happened since this node started\n" : text, is_plain);
+  return text_reply(text.empty() ? "nothing has happened since this node started\n" : text, is_plain);
 }
 
 }  // namespace
@@ -148,7 +148,7 @@ void Requests::events_command(const Invocation& call) {
     if (equal_ignoring_case(word, "json") && !std::exchange(client.wants_json, true)) continue;
     const auto count = parse_integer(word).value_or(0);
     if (count <= 0 || std::exchange(has_count, true))
-      return out_.refuse(call.ticket, "ERR syntax error, only JSON and how many events may follow EVENTS");
+      return out_.refuse(call.ticket, "ERR syntax error, only JSON and a count may follow EVENTS");
     client.count = static_cast<std::size_t>(count);
   }
   add(events_, call, client);

@@ -33,7 +33,7 @@ std::string state_of(const Shard& shard, const Node& node) {
   if (!node.facts)
     return node.health == contract::Health::ok ? "no answer" : "no answer, suspected to be down";
   const auto& facts = *node.facts;
-  if (facts.loading) return "loads its data";
+  if (facts.loading) return "loading its data";
   if (&node == shard.primary()) return facts.serves ? lease_text(facts.lease_ms) : "NOT SERVING";
   if (facts.syncing) return "full sync";
   if (!facts.in_sync) return "NO LINK to its primary";

@@ -27,10 +27,10 @@ class Confirmations {
   enum class State : std::uint8_t { waits, confirmed, fewer, unknown };
   using Word = std::shared_ptr<const State>;  // of one turn
   static constexpr const char* unknown_text =
-      "UNCONFIRMED this was carried out, and not confirmed by the replicas that count: it may last or be "
+      "UNCONFIRMED the command was executed, but the required replicas have not confirmed it, so it may be "
       "lost";
   static constexpr const char* refused_text =
-      "NOREPLICAS Not enough good replicas to write: swim.min-sync-replicas of this shard's are not in sync";
+      "NOREPLICAS Not enough good replicas to write: fewer than swim.min-sync-replicas are in sync";
 
   Confirmations(const Api& api, Ctx* ctx, const OwnSettings& own, Engine& engine, core::Core& core,
                 WaitingClients& waiting, const Situation& situation)

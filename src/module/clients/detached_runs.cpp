@@ -65,7 +65,7 @@ DetachedRuns::Reply DetachedRuns::perform(Ctx* timer, Run& run) {
   if (name) api_.FreeString(ctx_, name);
   if (!user) {
     return [this](Ctx* ctx) {
-      return api_.ReplyWithError(ctx, "NOPERM the user of this connection is gone") == api_ok;
+      return api_.ReplyWithError(ctx, "NOPERM the user of this connection no longer exists") == api_ok;
     };
   }
   api_.SetContextUser(timer, user);

@@ -25,7 +25,7 @@ class DetachedRuns {
   using Work = std::function<Reply(Ctx*)>;
 
   static constexpr const char* late_text =
-      "ERR this was carried out, and its answer comes too late for a connection that cannot wait";
+      "ERR the command was executed, but its answer comes too late for a connection that cannot wait";
 
   DetachedRuns(const Api& api, Ctx* ctx, RunAs& run_as, WaitingClients& waiting, TimerFunction on_due)
       : api_(api), ctx_(ctx), run_as_(run_as), waiting_(waiting), due_(on_due) {}

@@ -26,7 +26,7 @@ bool Sidecar::tend(Instant now) {
     return true;
   }
   log_.notice(
-      "a sidecar is attached: it tells the others at once when this server has died, and votes in its place");
+      "a sidecar is attached: if this server dies, it notifies the others at once and votes in its place");
   listeners_published_ = false;
   for (const auto& [id, file] : lent_) to_lend_.insert(id);
   return true;

@@ -62,11 +62,10 @@ bool BusSecurity::load(std::string& error) {
   }
   if (settings_.server().yes("tls-cluster")) {
     const bool sealed = !settings_.own.secrets.empty();
-    log_.write(
-        sealed ? NoteLevel::notice : NoteLevel::warning,
-        sealed ? "tls-cluster: the cluster bus is sealed with the cluster secret instead of TLS"
-               : "tls-cluster is yes, and THE CLUSTER BUS IS IN CLEAR TEXT: the module knows no TLS there. "
-                 "swim.secret-file seals it (docs/security.md).");
+    log_.write(sealed ? NoteLevel::notice : NoteLevel::warning,
+               sealed ? "tls-cluster: the cluster bus is encrypted with the cluster secret instead of TLS"
+                      : "tls-cluster is yes, and THE CLUSTER BUS IS IN CLEAR TEXT: the bus does not use TLS. "
+                        "Set swim.secret-file to encrypt it (docs/security.md).");
   }
   if (loopback_only_) {
     log_.warning(
@@ -101,9 +100,9 @@ void BusSecurity::apply_keyring() {
   if (const auto ids = keyring.ids_text(); ids != applied_keys_) {
     if (!applied_keys_.empty()) {
       node_->set_keyring(keyring);
-      log_.notice("keyring: in use and installed " + ids);
+      log_.notice("keyring: installed keys, beginning with the one in use: " + ids);
     } else {
-      log_.notice("cluster bus sealed, key in use " + keyring.in_use().id.hex());
+      log_.notice("the cluster bus is encrypted with key " + keyring.in_use().id.hex());
     }
     applied_keys_ = ids;
     keyrings_.set_own(ids);

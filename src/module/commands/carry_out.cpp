@@ -14,7 +14,7 @@
 namespace vswim::module {
 namespace {
 
-constexpr const char* no_command = "ERR unknown command: this module's own names are no commands";
+constexpr const char* no_command = "ERR unknown command: this name is internal to the module";
 
 void say_error(const Api& api, Ctx* ctx, std::string text) {
   for (char& c : text) {

@@ -23,7 +23,7 @@ std::string refusal_for_keys(const CommandContext& context, const Arguments& a) 
                               ". MOVE or delete them first";
   }
   if (a.has(1, "disable") && notifications_select(a.api))
-    return "ERR with this release of the server MOVE and COPY would go wrong after that: it takes 8.0, or "
+    return "ERR on this server release, MOVE and COPY would work incorrectly afterwards; use Valkey 8.0, or "
            "9.1.2 and later";
   const bool counts = a.has(1, "countkeysinslot") || a.has(1, "getkeysinslot") || a.has(1, "slot-stats") ||
                       a.has(1, "setslot");
@@ -100,8 +100,8 @@ void ClusterCommands::run(Ctx* ctx, std::uint64_t client_id, const std::vector<S
       confirm);
   if (asked) return;
   api_.ReplyWithError(ctx,
-                      "ERR this CLUSTER command has to wait, which a transaction, a script and a connection "
-                      "with subscriptions cannot");
+                      "ERR this CLUSTER command has to wait, so it cannot run in a transaction, in a script "
+                      "or on a connection with subscriptions");
 }
 
 bool ClusterCommands::ask(Ctx* ctx, std::uint64_t client_id, const Question& question, const Then& then,

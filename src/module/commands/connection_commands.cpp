@@ -170,7 +170,7 @@ bool before_replconf(Filter& filter, const Call& call) {
 // valkey-cli --rdb, change capture. PSYNC <history> <offset> FAILOVER would promote this one.
 bool before_psync(Filter& filter, const Call& call) {
   if ((call.client.is_server || call.arguments.count > 3) && !filter.hooks.may_feed(call.client))
-    filter.replacement.refuse(call, "NOMASTERLINK this node is not the primary of its shard, or not yet");
+    filter.replacement.refuse(call, "NOMASTERLINK this node is not currently the primary of its shard");
   else if (filter.foresee(call) == Access::Verdict::allowed)
     filter.hooks.follower_says(call.client.id, "psync", "");
   return true;

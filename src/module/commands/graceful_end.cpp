@@ -100,7 +100,7 @@ bool GracefulEnd::tick(Instant now, bool postponed) {
   if (postponed && state_ == State::handing_over) deadline_ = now + core::Core::graceful_end_limit;
   if (now < deadline()) return false;
   if (state_ == State::handing_over) {
-    log_.warning("the handover took longer than 2 s: going without it");
+    log_.warning("the handover took longer than 2 s, so the server shuts down without it");
     state_ = State::ready;
   } else if (server_is_ending()) {
     deadline_ = now + patience;

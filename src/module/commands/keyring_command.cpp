@@ -48,7 +48,8 @@ KeyringAnswer install(Secrets& secrets, const std::function<SecretFile()>& read_
   const auto file = read_file();
   if (!file.error.empty()) return refuse(file.error);
   if (!file.text) {
-    return refuse("INSTALL reads swim.secret-file, which is not set: swim.secret is for a secret that stays");
+    return refuse(
+        "INSTALL reads swim.secret-file, which is not set; a secret in swim.secret cannot be rotated");
   }
   std::vector<seal::KeyId> installed;
   std::string error;
@@ -85,12 +86,13 @@ KeyringAnswer keyring_command(const std::vector<std::string>& words, Secrets& se
   if (use && !force && secrets.keyring().find(*id) != nullptr) {
     if (const auto nodes = view.without(*id); !nodes.empty())
       return refuse("key " + id->hex() + " is not installed on " + named(nodes) +
-                    ", which would not understand this node: install it there first, or FORCE");
+                    ", which could not decrypt this node's messages: install it there first, or add FORCE");
   }
   if (remove && !force && secrets.keyring().find(*id) != nullptr && secrets.keyring().in_use().id != *id) {
     if (const auto nodes = view.using_key(*id); !nodes.empty())
-      return refuse("key " + id->hex() + " is in use on " + named(nodes) +
-                    ", which this node would not understand: use another one there first, or FORCE");
+      return refuse(
+          "key " + id->hex() + " is in use on " + named(nodes) +
+          ", whose messages this node could not decrypt: use another key there first, or add FORCE");
   }
   if (use ? !secrets.use(*id, error) : !secrets.remove(*id, error)) return refuse(error);
   return {core::Reply::ok(), true, "keyring: key " + id->hex() + (use ? " is in use now" : " was removed")};

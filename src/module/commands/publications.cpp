@@ -37,7 +37,8 @@ void Publications::relay(std::string_view channel, std::string_view message, boo
   Published published{shard, false, std::string(channel), std::string(message)};
   if (published.channel.size() + published.message.size() > published_bytes_max) {
     if (!std::exchange(told_of_long_, true))
-      log_.warning("messages of more than 255 KiB are published in the shard only (said once)");
+      log_.warning(
+          "messages of more than 255 KiB are published only within the shard; this warning is not repeated");
     return;
   }
   for (const auto& copy : to) {

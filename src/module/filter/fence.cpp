@@ -101,8 +101,8 @@ bool Fence::before_sleep(const core::RoutingTable& table, Instant now) {
     ++counters_.fences;
     close_clients(Whom::pending_and_waiting, 0);
     log_.warning(
-        "the lease ended while commands ran: their clients and the replicas are disconnected, outcome "
-        "unknown");
+        "the lease ended while commands ran: their outcome is unknown, so their clients and the replicas are "
+        "disconnected");
   }
   window_.close();
   plain_ = false;

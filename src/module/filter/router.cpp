@@ -215,9 +215,10 @@ Verdict Router::refusal_in_set(bool write) {
   ++counters_.clusterdown;
   if (write && situation_.native_replica)
     return {Decision::clusterdown, "READONLY You can't write against a read only replica."};
-  const char* why = situation_.arbiter
-                        ? "This server is an arbiter, and has no data"
-                        : "This server is not the primary now: SWIM.STATUS tells who is, or why nobody is";
+  const char* why =
+      situation_.arbiter
+          ? "This server is an arbiter, and has no data"
+          : "This server is not the primary now: SWIM.STATUS shows which server is, or why there is none";
   return {Decision::clusterdown, std::string(write ? "READONLY " : "MASTERDOWN ") + why};
 }
 

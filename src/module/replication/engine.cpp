@@ -96,7 +96,8 @@ bool Engine::replicate(const std::string& host, const std::string& port) {
 void Engine::await_role(bool as_primary, bool belongs_elsewhere) {
   const bool configured = read_replication().is_replica;
   if (configured)
-    log_.warning("replicaof in the configuration is ignored: the shard log decides who follows whom");
+    log_.warning(
+        "replicaof in the configuration is ignored: the shard log decides which server is the primary");
   if (!as_primary && (belongs_elsewhere || !histories_.empty())) {
     replica_ = replicate(nobody_host, nobody_port);
   } else if (configured) {

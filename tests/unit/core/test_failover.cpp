@@ -95,7 +95,7 @@ TEST_CASE("a failed primary is replaced by its replica, which keeps the slots un
     CHECK(node_line(*cluster, i, 0)[7] == "disconnected");
     CHECK(info_field(*cluster, i, "cluster_state") == "ok");
   }
-  for (const auto* words : {"detected as failed", "standing for primary", "elected", "promoted"}) {
+  for (const auto* words : {"detected as failed", "starting an election", "elected", "promoted"}) {
     CHECK(noted(*cluster, 3, words));
   }
 }

@@ -232,8 +232,8 @@ TEST_CASE("a shard whose last slot went to another follows it, the replicas firs
   hand_over(*cluster);
   cluster->run_for(seconds(30));
   for (const std::size_t node : {0U, 3U, 4U}) CHECK(replicates(*cluster, node, 1));
-  CHECK_FALSE(noted(*cluster, 3, "standing for primary"));
-  CHECK_FALSE(noted(*cluster, 4, "standing for primary"));
+  CHECK_FALSE(noted(*cluster, 3, "starting an election"));
+  CHECK_FALSE(noted(*cluster, 4, "starting an election"));
   CHECK(noted(*cluster, 0, "My last slot was migrated"));
   CHECK(cluster->write(1, 7));
 }

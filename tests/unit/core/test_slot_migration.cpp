@@ -88,7 +88,7 @@ TEST_CASE("who keeps keys that a slot left behind does not take a copy over them
   REQUIRE(refusal.size() == 1);
   const auto* sent = std::get_if<contract::SendToCore>(&refusal.front());
   REQUIRE(sent != nullptr);
-  CHECK(sent->bytes.find("left behind") != std::string::npos);
+  CHECK(sent->bytes.find("leftover keys") != std::string::npos);
   SECTION("unless they are about to go") {
     Bucket bucket{};
     bucket[moving] = lost({SlotState::active, 1, {}}, shard_of_giver);
