@@ -19,10 +19,10 @@ SAYS = "the state file cannot be written any more"
 
 
 def witness_of(network, server):
-    """Once both servers of the shard vote: until then another one may take its place."""
+    """Returns a witness that keeps its vote. A primary may lose it to a replica that has just restarted."""
     wait_until(lambda: server.cluster_info()["swim_shard_data_voters"] == "2", "a primary and a replica vote")
     ids = server.cluster_info()["swim_shard_witnesses"].split(",")
-    return next(s for s in network if s.id() in ids)
+    return next(s for s in network if s.id() in ids and s.role() == "slave")
 
 
 def write_to_the_log(this, network, until, what):
