@@ -134,7 +134,7 @@ Reply failover(const Question& q) {
 Reply set_elsewhere(const Question&) {
   return Reply::error(
       "ERR this Sentinel is part of a server and monitors only its set; change swim.sentinel-name and the "
-      "other swim.* settings at that server");
+      "other swim.* settings in that server's configuration");
 }
 
 Reply config(const Question& q) {
