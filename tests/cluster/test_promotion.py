@@ -405,7 +405,8 @@ def test_a_promoted_server_that_restarts_with_an_older_snapshot_waits_for_the_fo
         cluster.wait_replicated()
         cluster.cut()
         move(promoted, *PROMOTE, "FORCE")
-        wait_until(lambda: promoted.call("GET", "key") == "value", "the promoted server serves", LIMIT_S)
+        # If it is killed at once, it has often not yet saved the announcement of its slots.
+        wait_until(lambda: promoted.call("GET", "key") == "value", "the promoted server serves", LIMIT_S, every_s=0.0002)
         promoted.lose()
         promoted.start()
         keeps_newer_remote_copy(cluster, promoted, home)

@@ -414,6 +414,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
     cluster.shards.push_back(std::move(shard));
   }
   add_unannounced_slots(c.local, cluster);
+  move_slots_to_waiting_successors(cluster);
   cluster.sort_shards();
   add_replaced_servers(cluster);
   if (auto warning = foreign_seed_warning(cluster)) cluster.warnings.push_back(std::move(*warning));

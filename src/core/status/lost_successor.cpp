@@ -1,5 +1,6 @@
 #include "core/status/lost_successor.hpp"
 
+#include <algorithm>
 #include <map>
 
 #include "core/status/advice.hpp"
@@ -28,6 +29,17 @@ std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, cons
                                : start_again(successor->nodes.front().address) +
                                      "; only if it and its replicas are lost for good, ") +
          "continue with a copy from before the takeover: " + at(*survivor, "CLUSTER FAILOVER TAKEOVER");
+}
+
+void move_slots_to_waiting_successors(Cluster& cluster) {
+  for (auto& successor : cluster.shards) {
+    if (std::ranges::none_of(successor.nodes, awaits_remote_copy)) continue;
+    for (auto& replaced : cluster.shards) {
+      if (replaced.successor != successor.id || is_serving(replaced)) continue;
+      successor.slots |= replaced.slots & successor.taken_over;
+      replaced.slots &= ~successor.taken_over;
+    }
+  }
 }
 
 void add_replaced_servers(Cluster& cluster) {

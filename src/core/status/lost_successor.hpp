@@ -10,6 +10,9 @@ namespace vswim::core::status {
 Shard servers_awaiting(const Cluster& cluster, const ShardId& successor);
 // `down` is either the lost successor or a shard that waits for it.
 std::optional<std::string> remedy_of_lost_successor(const Cluster& cluster, const Shard& down);
+// A successor that crashes just after it has begun to serve may not have saved the announcement of its slots. If it then waits for
+// a remote copy, gossip still assigns them to the shard that it has replaced, although its own log has them.
+void move_slots_to_waiting_successors(Cluster& cluster);
 void add_replaced_servers(Cluster& cluster);
 // Names the servers that have returned to a takeover that does not serve. A user may still choose their data.
 std::vector<std::string> replaced_data_warnings(const Cluster& cluster);

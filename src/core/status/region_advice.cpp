@@ -94,10 +94,6 @@ std::optional<Advice> advice_on_missing_copy(const Cluster& cluster, const Shard
                                      at(contact(cluster), "CLUSTER FORGET " + lost.id.hex()))};
 }
 
-bool awaits_remote_copy(const Node& node) {
-  return !node.is_remote && node.facts && node.facts->awaits_remote_copy;
-}
-
 // A home waits for a silent remote replica if it has restarted with a snapshot, or has already learned of a newer copy.
 std::optional<Advice> advice_on_silent_copy(const Cluster& cluster, const Shard& shard) {
   const auto silent =
@@ -200,6 +196,10 @@ bool is_still_replicating(const Facts& replica) {
 }
 
 }  // namespace
+
+bool awaits_remote_copy(const Node& node) {
+  return !node.is_remote && node.facts && node.facts->awaits_remote_copy;
+}
 
 std::set<std::string> data_regions(const Cluster& cluster) {
   std::set<std::string> regions;

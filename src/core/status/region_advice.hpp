@@ -23,6 +23,7 @@ std::string remark_on_barred_replicas(const Shard& shard, const std::string& reg
 // is still running. The text is empty if nothing does.
 std::string sign_of_life(const Shard& shard);
 bool is_serving(const Shard& shard);
+bool awaits_remote_copy(const Node& node);
 bool primary_runs_script(const Shard& shard);
 bool votes_at_home(const Cluster& cluster, const Shard& shard);
 

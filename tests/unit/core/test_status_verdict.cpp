@@ -5,6 +5,7 @@
 #include "base/rng.hpp"
 #include "core/status/advice.hpp"
 #include "core/status/cluster_status.hpp"
+#include "core/status/lost_successor.hpp"
 #include "core/status/module_warnings.hpp"
 #include "core/status/readiness.hpp"
 #include "core/status/verdict.hpp"
@@ -108,6 +109,26 @@ TEST_CASE("a forced failover is not advised while most voters are down") {
   nodes[1].facts->majority = false;
   fail(cluster, 0, 0);
   CHECK(judge(cluster).findings.at(0).cause == Cause::no_majority);
+}
+
+TEST_CASE("a successor that waits for a remote copy has its slots, even if it has not announced them") {
+  auto cluster = healthy(2);
+  auto& replaced = cluster.shards[0];
+  auto& successor = cluster.shards[1];
+  const SlotSet slots = replaced.slots;
+  replaced.successor = successor.id;
+  successor.slots.reset();
+  successor.taken_over = slots;
+  successor.nodes[0].facts->serves = false;
+  fail(cluster, 0, 0);
+  fail(cluster, 0, 1);
+  move_slots_to_waiting_successors(cluster);
+  CHECK(replaced.slots == slots);  // The takeover may still be in progress.
+
+  successor.nodes[0].facts->awaits_remote_copy = true;
+  move_slots_to_waiting_successors(cluster);
+  CHECK(replaced.slots.none());
+  CHECK(successor.slots == slots);
 }
 
 TEST_CASE("a replica that is cut off is not told to forget its own primary") {
