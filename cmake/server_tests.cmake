@@ -7,6 +7,10 @@ foreach(helper trace_module other_module search_module unusual_module sick_disk 
   set_target_properties(${helper} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
   add_dependencies(label_cluster ${helper})
 endforeach()
+if(VSWIM_SANITIZE) # Native servers and the restore tool load it too, and they do not preload the sanitizer's library.
+  target_compile_options(other_module PRIVATE -fno-sanitize=all)
+  target_link_options(other_module PRIVATE -fno-sanitize=all)
+endif()
 foreach(module search_module unusual_module)
   target_sources(${module} PRIVATE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/module_api.cpp)
   add_dependencies(label_failover ${module})
