@@ -29,7 +29,7 @@ rm -rf "$folder"
 """
 
 # The log lines that mark a failover's steps, in the successor's log.
-STEPS = (r"failover: primary .* (detected|restarted|removed)", r"failover: starting an election", r"failover: elected", r"promoted:")
+STEPS = (r"failover: primary .* (detected|restarted|removed)", r"failover: starting", r"failover: elected", r"promoted:")
 
 
 def log_moments(server, since):

@@ -116,7 +116,8 @@ class Server:
         if not self.native and not self.module.exists():
             raise AssertionError(f"{self.module} is not built")
         environment = dict(self.environment)
-        sanitizer = [] if self.native else PRELOAD.split()  # The faults of a stock server are not our business.
+        # The faults of a stock server are not our business, but the module cannot be loaded without its sanitizer.
+        sanitizer = [] if self.native and "enable-module-command" not in self.config else PRELOAD.split()
         # LD_PRELOAD cannot name a path with spaces, so it gets copies.
         if preloads := [*sanitizer, *(shutil.copy(library, new_folder()) for library in self.preloads)]:
             environment["LD_PRELOAD"] = " ".join(map(str, preloads))

@@ -9,7 +9,7 @@ import socket
 import pytest
 
 from harness import (
-    HOST, MODULE, PRELOAD, Cluster, Server, Writer, check, equal, load_keys, main, missing_keys,
+    HOST, MODULE, Cluster, Server, Writer, check, equal, load_keys, main, missing_keys,
     new_folder, take_port, wait_until,
 )  # fmt: skip
 
@@ -189,7 +189,6 @@ def test_module_unload_is_refused():
 @pytest.mark.module_only("about the module")
 def test_loading_the_module_at_run_time_is_refused():
     server = fresh(native=True, config={"cluster-enabled": "no", "enable-module-command": "yes"})
-    server.environment["LD_PRELOAD"] = PRELOAD  # A module that was built with a sanitizer needs its library.
     server.start()
     reply = server.ask("MODULE", "LOAD", str(MODULE))
     check("ERR" in str(reply), f"MODULE LOAD: {reply!r}")
