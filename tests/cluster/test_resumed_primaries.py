@@ -73,7 +73,11 @@ def test_a_dump_without_a_history_wins_over_an_older_copy_whatever_the_clock_say
     lose(primary)
     dump = primary.folder / "dump.rdb"
     os.utime(dump, (dump.stat().st_mtime - 4,) * 2)
-    replica.cont() if replica_was == "hanging" else replica.start()
+    if replica_was == "hanging":
+        primary.start()  # A replica that has kept running would take over if the primary were slow to start.
+        replica.cont()
+    else:
+        replica.start()
     data.start()
     serves(data, "key", "new")
 
