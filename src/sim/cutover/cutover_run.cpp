@@ -294,12 +294,14 @@ class CutoverRun {
     const auto written_once = write_new_keys();
     restart_some_members();
     tell(has_dumps ? "restarts the source from old dumps" : "restarts the source without its data");
+    const bool begins_new_append_only_file = !has_dumps && rng_.chance(500'000);
     for (auto& server : source_.servers()) {
       source_.stop(server);
       server.dump = dumps[server.id];
       server.has_append_only_file = false;
       if (server.announced.none()) continue;
       source_.start(server);
+      server.has_append_only_file = begins_new_append_only_file;
       server.serves_from = cluster_.now() + seconds(5);
     }
     take_over_from_outdated_source(written_once);
