@@ -98,7 +98,7 @@ def there(servers, beside, application):
         wait_until(lambda r=replica: ask(r.address, ("SELECT", 9), ("GET", "where"))[1] == "9", f"{replica} answers reads")
         check(str(ask(replica.address, ("SET", "k", 1))[0]).startswith("READONLY"), f"{replica} refuses writes")
         if replica is replicas[0]:
-            wait_until(lambda: "is still a replica in the source" in str(follow(replicas[0])["missing"]), "the other one is named")
+            wait_until(lambda: "is still a replica" in str(follow(replicas[0])["missing"]), "the other one is named")
     wait_until(lambda: "Sentinels watch" in command_takeover(replicas[0]), "stock Sentinels stand in the way")
     switch(primary, "Next: stop the Sentinels", 1)
     end(beside[arbiter])

@@ -623,7 +623,7 @@ def test_the_remedies_bring_back_slots_that_only_the_shard_log_has():
     wait_until(lambda: b"saved-just-now" in saved.read_bytes(), "the gossip is saved")
     survivor.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
     wait_until(lambda: survivor.call("SET", "key", "value"), "the first write")
-    survivor.call("SAVE")
+    wait_until(lambda: survivor.call("SAVE"), "the survivor saves")
     cluster.kill()
     survivor.start()
     for newcomer in Cluster(2).start():

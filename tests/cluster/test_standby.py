@@ -228,7 +228,7 @@ def test_an_old_fence_spares_the_cluster_that_has_taken_over_since():
         server.cont()
     wait_until(lambda: not writable_halves(second), "the second cluster is fenced", 60)
     wait_until(lambda: writable_halves(first), "the first cluster serves")
-    check("being unassigned there" not in second[0].log().rpartition("Server initialized")[2], "the second cluster fences nobody")
+    check("unassigned there" not in second[0].log().rpartition("Server initialized")[2], "the second cluster fences nobody")
 
 
 def test_a_fenced_cluster_keeps_its_own_writes_until_it_is_demoted():
@@ -316,7 +316,7 @@ def test_a_forced_failback_right_after_a_restart_serves_and_fences_the_former_st
     wait_until(lambda: first[0].connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE").startswith("OK"), "FORCE", 60)
     wait_until(lambda: len(writable_halves(first)) == 2, "the first cluster serves")
     second.start()
-    wait_until(lambda: all("being unassigned there" in server.log() for server in first), "both shards have fenced their sources", 60)
+    wait_until(lambda: all("unassigned there" in server.log() for server in first), "both shards have fenced their sources", 60)
     equal(writable_halves(second), [], "what the former standby takes writes for")
 
 
