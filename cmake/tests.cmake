@@ -98,7 +98,7 @@ endif()
 vswim_pytest(tools tools tests/tools)
 
 vswim_test(lint lint ${PROJECT_SOURCE_DIR}/tools/lint --scripts)
-vswim_test(lint.sources lint ${PROJECT_SOURCE_DIR}/tools/lint b9117e41) # Older lines have passed already.
+vswim_test(lint.sources lint ${PROJECT_SOURCE_DIR}/tools/lint fe1052b2) # Older lines have passed already.
 set_tests_properties(lint lint.sources PROPERTIES RESOURCE_LOCK mypy_cache)
 vswim_test(tidy tidy ${PROJECT_SOURCE_DIR}/tools/lint --all)
 vswim_test(libfuzzer libfuzzer ${PROJECT_SOURCE_DIR}/tools/fuzz)
