@@ -218,9 +218,7 @@ void FollowCommand::run(const Invocation& call) {
              demotes = words.size() > 1 && equal_ignoring_case(words[1], "demote");
   if (words.size() > 1 && !takes_over && !demotes && !is("json") && !is("end") && !is("resync"))
     return refuse("ERR syntax error, only JSON, TAKEOVER [FORCE], DEMOTE, RESYNC or END may follow FOLLOW");
-  if ((takes_over || demotes) && !call.caller.can_block)
-    return refuse(
-        "ERR this command has to wait for other servers, so it cannot run in a transaction or a script");
+  if ((takes_over || demotes) && !call.caller.can_block) return refuse(cannot_wait_error);
   if (demotes) return demote_command(call);
   if (uses_.following.source_servers().empty() && !(is("end") && cutover_record(local_) != nullptr))
     return refuse(local_.leased()

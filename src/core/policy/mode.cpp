@@ -42,9 +42,7 @@ void Policy::enable(const Invocation& call, bool is_enabled) {
   const auto refuse = [&](const char* text) { out_.refuse(call.ticket, text); };
   if (settings_.slots)
     return refuse("ERR this server has swim.slots yes, so its clients always see a cluster");
-  if (!call.caller.can_block)
-    return refuse(
-        "ERR this command has to wait for other servers, so it cannot run in a transaction or a script");
+  if (!call.caller.can_block) return refuse(cannot_wait_error);
   if (!local_.primary_here || !local_.leased() || !log_.slots().owns_any())
     return refuse("ERR send this command to the primary");
   if (operations_.in_flight(s_.enabling)) return refuse("TRYAGAIN CLUSTER ENABLE is under way");

@@ -14,6 +14,9 @@ struct Invocation {
   const Caller& caller;
 };
 
+constexpr const char* cannot_wait_error =
+    "ERR this command has to wait for other servers, so it cannot run in a transaction or a script";
+
 class Waits {
  public:
   Waits(const Clock& clock, Outbox& out) : clock_(clock), out_(out) {}
