@@ -101,9 +101,12 @@ bool majority_of(const shard_log::Configuration& configuration, const std::set<V
 
 bool has_missed_writes(const Node& node, const core::EngineReport& report) {
   const auto served = node.shard_registers().find(std::string(core::served_key));
-  if (!node.engine().as_loaded() || served == node.shard_registers().end()) return false;
+  if (served == node.shard_registers().end()) return false;
   const auto version = core::parse_version(served->second.value.value_or(""));
-  return version && supersedes(*version, report.loaded);
+  if (!version) return false;
+  if (node.engine().as_loaded()) return supersedes(*version, report.loaded);
+  return report.is_replica && !share_a_stream(*version, report.version) &&
+         supersedes(*version, report.version);
 }
 
 bool leads_among(const shard_log::Configuration& configuration, const std::set<VoterUuid>& seats) {

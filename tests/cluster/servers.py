@@ -225,6 +225,10 @@ class Server:
             raise reply
         return reply
 
+    def save(self, limit_s=60):
+        """Writes a dump. The server refuses that while it has a child process, such as the one that sends a full sync."""
+        wait_until(lambda: self.ask("SAVE") == "OK", f"{self} saves", limit_s)
+
     def cli(self, *arguments, limit_s=60, stdin=None):
         return cli(self.program("valkey-cli"), "-h", self.host, "-p", self.port, *arguments, limit_s=limit_s, stdin=stdin)
 

@@ -29,7 +29,7 @@ def saved_set(servers=2, arbiters=1, config=DUMPS):
     data = DataSet(servers, arbiters, config=config).start()
     write(data, "SET", "key", "old")
     for server in data.servers:
-        wait_until(lambda s=server: s.call("SAVE"), f"{server} saves")
+        server.save()
     return data
 
 
@@ -73,13 +73,25 @@ def test_a_dump_without_a_history_wins_over_an_older_copy_whatever_the_clock_say
     lose(primary)
     dump = primary.folder / "dump.rdb"
     os.utime(dump, (dump.stat().st_mtime - 4,) * 2)
-    if replica_was == "hanging":
-        primary.start()  # A replica that has kept running would take over if the primary were slow to start.
-        replica.cont()
-    else:
-        replica.start()
+    replica.cont() if replica_was == "hanging" else replica.start()
+    wait_until(lambda: "it was away while the lost primary served" in replica.log(), "the replica waits", 60)
     data.start()
     serves(data, "key", "new")
+
+
+def test_a_replica_that_was_suspended_during_a_restart_of_its_primary_takes_over_only_by_force():
+    data = saved_set()
+    primary, (replica,) = data.primary(), data.replicas()
+    replica.stop()
+    lose(primary)
+    resume_and_write(primary)
+    lose(primary)
+    replica.cont()
+    wait_until(lambda: "CLUSTER FAILOVER FORCE" in str(replica.call("SWIM.STATUS")), "the status advises a forced failover", 60)
+    replica.runs_longer_than(5, "it has given the primary time to return")
+    equal(replica.role(), "slave", "its role")
+    replica.call("SWIM.CLUSTER", "FAILOVER", "FORCE")
+    wait_until(lambda: replica.role() == "master" and replica.call("GET", "key") == "old", "it serves its older data")
 
 
 def test_a_primary_waits_for_a_replica_that_loads_a_full_sync():

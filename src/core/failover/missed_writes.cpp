@@ -20,7 +20,8 @@ void MissedWrites::step() {
   if (!s_.since || (engine_.offset <= *s_.since && !engine_.has_uncounted_writes) || !clock_.due(s_.next_try))
     return;
   const DataVersion version = copy_.version();
-  if (!version.known() || (engine_.has_uncounted_writes && version.term == 0)) return;
+  // A new history gets its term a moment after it has begun. Without one, no replica could compare its copy with this version.
+  if (!version.known() || version.term == 0) return;
   const auto since = std::exchange(s_.since, std::nullopt);
   operations_.write_log({local_.log_write(served_key, version_text(version))}, [=, this](const auto& done) {
     if (!succeeded(done)) std::tie(s_.since, s_.next_try) = std::pair(since, now_ + retry_delay);
@@ -29,9 +30,14 @@ void MissedWrites::step() {
 
 bool has_missed_writes(const LocalNode& local) {
   const auto& named = local.log.primaryship();
-  if (!VSWIM_RULE(missed_writes) || !local.copy.is_as_loaded() || !named || !local.view.is_peer(named->node))
-    return false;
-  return supersedes(local.log.served(), local.copy.version()) &&
+  if (!VSWIM_RULE(missed_writes) || !named || !local.view.is_peer(named->node)) return false;
+  const DataVersion own = local.copy.version();
+  const DataVersion& served = local.log.served();
+  // A running replica that only lags behind its primary's stream may still take over. But it receives nothing from a primary
+  // that has restarted until it has synced again.
+  const bool has_missed_restart =
+      local.copy.is_current() && !share_a_stream(served, own) && VSWIM_RULE(missed_restart);
+  return (local.copy.is_as_loaded() || has_missed_restart) && supersedes(served, own) &&
          !replacement_of(local, *local.view.member(named->node));
 }
 

@@ -1,5 +1,5 @@
 // A primary that accepts writes while one of its replicas is down notes its version in the shard log. A replica that comes back
-// with an older file knows from this that it has missed writes, even if the primary is down by then.
+// with an older copy knows from this that it has missed writes, even if the primary is down by then.
 #pragma once
 
 #include "core/services/component.hpp"
@@ -20,7 +20,7 @@ class MissedWrites : Component {
   } s_;
 };
 
-// Whether this replica's file is known to be older than the data of a primary that may come back.
+// Whether this replica has not been receiving the writes of a primary that may come back, and is known to lack some of them.
 bool has_missed_writes(const LocalNode& local);
 
 }  // namespace vswim::core
