@@ -38,7 +38,7 @@ from lifecycle_regions import RegionActions, unrequested_moves
 from lifecycle_script import IF_OK, SLOW_SCRIPT_S, draw, parse, shrink
 from lifecycle_users import Administrator
 from resp import RespError
-from tiers import PRESENT
+from tiers import USABLE
 
 SLOTS = (1000, 7000, 10000, 15000)
 RECOVERY_LIMIT_S = 40
@@ -439,7 +439,7 @@ def main():
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 30), help="the first seed; the default is random")
     parser.add_argument("--minutes", type=float, default=0, help="go on with further seeds for so long")
     parser.add_argument("--play", type=pathlib.Path, metavar="FILE", help="run this script instead of drawing one")
-    parser.add_argument("--server", choices=sorted(PRESENT), help="use this version instead of drawing one")
+    parser.add_argument("--server", choices=USABLE, help="use this version instead of drawing one")
     parser.add_argument("--regions", action="store_true", help="skip the seeds whose deployments have no regions")
     parser.add_argument("--shrink", action="store_true", help="shorten each script that fails, which takes many runs")
     options = parser.parse_args()
@@ -450,7 +450,7 @@ def main():
     end, failures = time.monotonic() + 60 * options.minutes, 0
     seeds = (seed for seed in itertools.count(options.seed) if not options.regions or draw(seed).deployment.regions != "no")
     for runs, seed in enumerate(seeds, 1):
-        version = options.server or random.Random(seed).choice(sorted(PRESENT))
+        version = options.server or random.Random(seed).choice(USABLE)
         played = run(given or draw(seed), version)
         verdict = f"FOUND {played.report()}\n  The script and the logs are in {played.kept}." if played.findings else "ok"
         say(f"seed {seed} on {version}, {str(played.script).splitlines()[0]}: {verdict}")

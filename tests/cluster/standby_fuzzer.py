@@ -20,7 +20,7 @@ from lifecycle_operator import attempt, happens, is_primary
 from lifecycle_script import FILES
 from resp import slot_of
 from test_follow import command_takeover, list_of
-from tiers import PRESENT
+from tiers import USABLE
 
 PROMOTIONS = 3
 DISTURBANCES = ("restart", "restart", "kill", "kill", "restart_all", "fail_over", "move_slot", "disconnect", "repeat_command")
@@ -40,7 +40,7 @@ class Deployment:
 def draw(rng):
     shards = rng.randint(1, 2)
     sizes = tuple(rng.randint(shards, shards + 2) for _ in range(2))
-    return Deployment(rng.choice(sorted(PRESENT)), shards, sizes, rng.choice(("dumps", "dumps", "everysec", "always")))
+    return Deployment(rng.choice(USABLE), shards, sizes, rng.choice(("dumps", "dumps", "everysec", "always")))
 
 
 def report_of(server):

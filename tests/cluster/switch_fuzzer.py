@@ -19,7 +19,7 @@ from lifecycle_script import FILES
 from processes import take_port
 from switch_operator import Operator
 from test_follow import follows
-from tiers import PRESENT
+from tiers import USABLE
 
 MISTAKES = ("early takeover", "restart", "restart", "kill", "kill", "new configuration", "old configuration", "failover")
 REDIS = ("redis-6.2", "redis-7.0", "redis-7.2")
@@ -39,7 +39,7 @@ class Deployment:
 
 
 def draw(rng):
-    version, kind = rng.choice(sorted(PRESENT)), rng.choice(("plain", "sentinel", "cluster"))
+    version, kind = rng.choice(USABLE), rng.choice(("plain", "sentinel", "cluster"))
     source = rng.choice((version, rng.choice(REDIS)))
     return Deployment(
         kind, 1 if kind == "cluster" else rng.randint(1, 3), rng.choice(("dumps", "dumps", "everysec", "always", "none")),

@@ -1,7 +1,7 @@
 """Which tier of tools/test runs a server test on which server, according to the test's markers (see pytest.ini)."""
 import re
 
-from expect import SERVERS
+from expect import PRELOAD, SERVERS, VERSION
 
 TIERS = ("default", "ci", "release")
 CI_SERVERS = ("8.0", "8.1", "9.1")
@@ -13,6 +13,8 @@ def as_numbers(version):
 
 
 PRESENT = [path.name for path in SERVERS.glob("*") if re.fullmatch(r"\d+\.\d+", path.name)]
+# The fuzzers draw from these versions. A module that was built with a sanitizer can be loaded only by the selected one.
+USABLE = [VERSION] if PRELOAD else sorted(PRESENT)
 ALL_SERVERS = sorted({*CI_SERVERS, OPTIONAL_SERVER, *PRESENT}, key=as_numbers)
 # Every test runs on this one. If 9.1 is missing, testing another server is better than skipping everything.
 MAIN_SERVER = "9.1" if "9.1" in PRESENT else max(PRESENT, key=as_numbers, default="9.1")
