@@ -95,7 +95,8 @@ class Cluster:
         for index, server in enumerate(primaries):
             low, high = SLOTS * index // len(primaries), SLOTS * (index + 1) // len(primaries) - 1
             equal(server.call("CLUSTER", "ADDSLOTSRANGE", low, high), "OK", "ADDSLOTSRANGE")
-            server.ask("CLUSTER", "SET-CONFIG-EPOCH", index + 1)
+        for epoch, server in enumerate([*primaries, *(replica for replica, _ in pairs)], 1):
+            server.ask("CLUSTER", "SET-CONFIG-EPOCH", epoch)  # As valkey-cli does, so that no two epochs collide.
         for server in self.servers[1:]:
             equal(server.call("CLUSTER", "MEET", first.host, first.port), "OK", "MEET")
         wait_until(
@@ -215,9 +216,8 @@ class Cluster:
             wait_until(lambda: on_disk(server), f"{server}'s data is on its disk", limit_s)
 
     def save(self, limit_s=60):
-        """Everybody's data into its dump. A server that still feeds a replica, or a backup, refuses."""
         for server in self:
-            wait_until(lambda: server.ask("SAVE") == "OK", f"{server} saves", limit_s)
+            server.save(limit_s)
 
 
 def new_primary(cluster, slots, old):

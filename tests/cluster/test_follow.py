@@ -34,9 +34,6 @@ def native_cluster(servers=2 * SHARDS, pairs=(), config=None):
         server.config["swim.follow"] = list_of(cluster)
     cluster.start()
     if pairs:
-        # As with valkey-cli. Native nodes ignore a takeover by a replica whose config epoch has collided with its primary's.
-        for epoch, server in enumerate(cluster, 1):
-            server.call("CLUSTER", "SET-CONFIG-EPOCH", epoch)
         cluster.create_small(cluster[:SHARDS], [(cluster[replica], cluster[primary]) for replica, primary in pairs])
     else:
         cluster.create(replicas=1)

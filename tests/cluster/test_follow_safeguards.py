@@ -402,9 +402,9 @@ def test_a_follower_that_holds_back_does_not_join_one_that_copied_the_empty_sour
     source.start()
     wait_for_log(holder, "may have restarted without its data")
     switch(holder, "may have restarted without its data", 2)
-    restart_with_module(other)
-    # If it meets the holder before it has a link to the source, it becomes the holder's replica instead.
-    wait_until(lambda: follows(other, source) or other.replication().get("master_port") == str(holder.port), "it has a place")
+    holder.stop()  # Otherwise the other server may meet the holder first, and become its replica.
+    migrate(other)
+    holder.cont()
     wait_until(lambda: "may have restarted without its data" in str(follow(other)["missing"]), "the two followers have met")
     holder.runs_longer_than(3, "it has looked for its place")
     equal(holder.call("DBSIZE"), 100, "the keys of the follower")

@@ -19,7 +19,7 @@ def replica_that_loads_a_sync(config=None):
     data = DataSet(2, 1, config=DUMPS | {"rdbcompression": "no"} | (config or {})).start()
     primary, (replica,) = data.primary(), data.replicas()
     write(data, "SET", "key0", "old")
-    wait_until(lambda: primary.call("SAVE"), "the child of the first sync has ended, and the primary saves")
+    primary.save()
     write(data, "MSET", *(word for number in range(KEYS) for word in (f"key{number}", os.urandom(500).hex())))
     replica.call("CONFIG", "SET", "key-load-delay", 30_000, "loading-process-events-interval-bytes", 1024)
     primary.call("DEBUG", "CHANGE-REPL-ID")

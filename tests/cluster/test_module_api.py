@@ -443,7 +443,7 @@ def test_a_module_is_told_not_to_write_on_a_primary_without_a_lease():
 def test_keys_are_counted_after_a_module_has_loaded_a_dump():
     server = two_shards()[0]
     server.call("SET", HERE, "saved")
-    wait_until(lambda: server.call("SAVE"), "the dump")
+    server.save()
     server.call("MSET", HERE, "changed", "{b}new", 1)
     equal(server.call("ODD.LOAD", "dump.rdb"), 0, "RdbLoad")
     equal(wait_until(lambda: server.call("GET", HERE), "it serves"), "saved", "the value")

@@ -186,7 +186,7 @@ def test_a_primary_that_cannot_save_hands_over_but_never_to_a_full_disk():
     check("cannot save its data, so it asks" not in second.log(), "nobody is asked while all disks are full")
 
     (first.folder / "dump.rdb").rmdir()
-    wait_until(lambda: first.call("SAVE"), "there is room again")
+    first.save()
     equal(data.primary(other_than=second), first, "the primary")
     wait_until(lambda: first.call("CONFIG", "GET", "replica-ignore-disk-write-errors")[1] == "no", "the setting is as it was")
     still_serves(first)
@@ -623,7 +623,7 @@ def test_the_remedies_bring_back_slots_that_only_the_shard_log_has():
     wait_until(lambda: b"saved-just-now" in saved.read_bytes(), "the gossip is saved")
     survivor.call("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
     wait_until(lambda: survivor.call("SET", "key", "value"), "the first write")
-    wait_until(lambda: survivor.call("SAVE"), "the survivor saves")
+    survivor.save()
     cluster.kill()
     survivor.start()
     for newcomer in Cluster(2).start():

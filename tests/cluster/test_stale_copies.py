@@ -248,7 +248,7 @@ def test_a_set_forms_around_the_newest_dump_of_one_history():
     primary, _ = plain_pair({"repl-diskless-sync-delay": 0})
     for value, server in zip(("oldest", "newest", "newest"), data.servers):
         primary.call("SET", "key", value)
-        wait_until(lambda: primary.call("SAVE"), "the process that served the full sync has ended")
+        primary.save()
         shutil.copy(primary.folder / "dump.rdb", server.folder)
     data.servers[0].config["replica-priority"] = 1
     equal(data.start().primary(), data.servers[2], "the first primary")
