@@ -92,8 +92,8 @@ void Provider::State::tick_forgets(Instant now) {
       const auto view = swim->find(forget->victim);
       const bool dead = !view || health_of(now, *view) == contract::Health::fail;
       on_drop_answer(now, forget->request, dead ? contract::Outcome::ok : contract::Outcome::failed,
-                     "its shard has no majority that could remove that node; first restore the shard, if "
-                     "necessary with SWIM.REGION PROMOTE or CLUSTER FAILOVER TAKEOVER");
+                     "its shard has no majority that could remove that node; start the shard's missing "
+                     "voters, or if they are permanently lost, run the command that SWIM.STATUS suggests");
     } else if (now >= forget->next_try) {
       ask_to_drop(now, *forget);
     }

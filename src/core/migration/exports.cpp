@@ -90,7 +90,7 @@ void Exports::step_open(const JobId& id, const ExportRegister& reg, Job& job) {
   if (successor_of(local_, reg.target) && VSWIM_RULE(export_to_replaced_shard)) job.fail(replaced_target);
   if (!settings_.migration_obstacle.empty()) job.fail(settings_.migration_obstacle);
   if (job.puller.is_nil() && !local_.has_live_member(reg.target))
-    job.fail("Unable to connect to target node: Connection refused, no node of its shard is alive");
+    job.fail("Unable to connect to target node: Connection refused, no server of the target shard responds");
   if (now_ >= job.heard_at + settings_.migration_silence)
     job.fail("Timed out after too long with no interaction");
   if (job.copy && job.copy->stage == ExportCopy::Stage::paused) job.progress_at = now_;

@@ -86,10 +86,11 @@ std::vector<PlacedServer> Policy::founders_of_set(std::vector<PlacedServer> serv
   }
   auto newest = with_newest_copy(view_, with_keys);
   if (newest.empty() && !with_keys.empty())
-    return waits("only one server has keys, but both " + local_.name_of(with_keys[0].id) + " and " +
-                 local_.name_of(with_keys[1].id) +
-                 " have some. It is not known which copy is the newest: run FLUSHALL on the servers whose "
-                 "data you do not need");
+    return waits(
+        "only one server has keys. At present both " + local_.name_of(with_keys[0].id) + " and " +
+        local_.name_of(with_keys[1].id) +
+        " have keys, and it is not known which copy is the newest: run FLUSHALL on the servers whose "
+        "data you do not need");
   if (with_keys.empty() && with_functions.empty() && empty.empty())
     return waits("a server with swim.slots no has joined that is not an arbiter");
   s_.obstacle.clear();
@@ -116,8 +117,8 @@ std::optional<ShardId> Policy::shard_for_free_server(
   if (engine_.keys == 0 || (primary && has_all_of(view_.info(*primary), view_.info(local_.self()))))
     return shard;
   report_obstacle(NoteLevel::warning,
-                  "this server has keys that are not the set's, so it serves nothing; after FLUSHALL it "
-                  "becomes a replica");
+                  "this server has keys that are not the set's, so it serves nothing; to discard them and "
+                  "make it a replica, run FLUSHALL on this server only");
   return std::nullopt;
 }
 

@@ -151,7 +151,8 @@ void Monitor::on_cluster(const ServerAddress& server, const ServerResponse& resp
   if (is_plain(replies[cluster_info_reply])) {
     if (!runs_module(info)) return on_standalone(server, info);
     return fail(
-        " belongs to a set, which cannot be followed: to join it, name the same servers as its swim.follow");
+        " belongs to a set, which cannot be followed; to join the set, copy its value of swim.follow to this "
+        "server");
   }
   // CONFIG GET may be forbidden, and Redis 6.2 has no CLUSTER SHARDS.
   for (const auto required : {info_reply, cluster_info_reply, id_reply, slots_reply, nodes_reply}) {

@@ -215,8 +215,8 @@ bool HeldClients::run(Ctx* ctx, Held& held) {
   Verdict verdict = run_as_.admit(ctx, words.data(), count, held.asking);
   if (verdict.decision == core::Decision::serve && comes_unnamed(held))
     verdict = {core::Decision::moved,
-               "ERR the owner of this slot has not announced the migration of this key; MIGRATE cannot run "
-               "in a transaction or a script"};
+               "ERR the owner of this slot has not announced the migration of this key; send MIGRATE to "
+               "it directly, not in a transaction or a script"};
   const bool runs = verdict.decision == core::Decision::serve;
   const auto answer = std::make_shared<Answer>(runs ? run_as_.execute(ctx, words.data(), count)
                                                     : Answer(api_, std::move(verdict.text)));

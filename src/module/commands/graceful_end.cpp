@@ -100,7 +100,8 @@ bool GracefulEnd::tick(Instant now, bool postponed) {
   if (postponed && state_ == State::handing_over) deadline_ = now + core::Core::graceful_end_limit;
   if (now < deadline()) return false;
   if (state_ == State::handing_over) {
-    log_.warning("the handover took longer than 2 s, so the server shuts down without it");
+    log_.warning(
+        "the server shuts down although it has not finished handing over its role and its votes within 2 s");
     state_ = State::ready;
   } else if (server_is_ending()) {
     deadline_ = now + patience;

@@ -85,14 +85,15 @@ KeyringAnswer keyring_command(const std::vector<std::string>& words, Secrets& se
   std::string error;
   if (use && !force && secrets.keyring().find(*id) != nullptr) {
     if (const auto nodes = view.without(*id); !nodes.empty())
-      return refuse("key " + id->hex() + " is not installed on " + named(nodes) +
-                    ", which could not decrypt this node's messages: install it there first, or add FORCE");
+      return refuse(
+          "key " + id->hex() + " is not installed on " + named(nodes) +
+          ", which would be unable to decrypt this node's messages: install it there first, or add FORCE");
   }
   if (remove && !force && secrets.keyring().find(*id) != nullptr && secrets.keyring().in_use().id != *id) {
     if (const auto nodes = view.using_key(*id); !nodes.empty())
       return refuse(
           "key " + id->hex() + " is in use on " + named(nodes) +
-          ", whose messages this node could not decrypt: use another key there first, or add FORCE");
+          ", whose messages this node would be unable to decrypt: use another key there first, or add FORCE");
   }
   if (use ? !secrets.use(*id, error) : !secrets.remove(*id, error)) return refuse(error);
   return {core::Reply::ok(), true, "keyring: key " + id->hex() + (use ? " is in use now" : " was removed")};

@@ -133,7 +133,8 @@ void exec_with_conditions(Filter& filter, const Call& call, CommandQueue& queue,
   if (take_over(filter, call, queue)) return;
   if (!parse_exec_conditions(call.arguments.words())) return abort_exec(filter, call, now);
   const auto text = std::string(discarded_prefix) +
-                    "conditions cannot be combined with WATCH, or with commands that only the server can run";
+                    "EXEC cannot have conditions, because this transaction follows WATCH or has a command "
+                    "that does not support them";
   refuse_exec(filter, call, queue, {Decision::tryagain, text}, now);
 }
 
