@@ -405,11 +405,14 @@ def shard_log() -> str:
 def headlines() -> str:
     """Each pair of results is native first, and valkey-swim second."""
     idle = [run["settings"][0] for run in results("native")["runs"] if run["nodes"] == 100]
+    outages = [failovers("failover")["kill", 0, native][0]["outage_s"] for native in (True, False)]
     windows = [results("fault_effects")[name]["served_s"] for name in ("native isolated", "isolated")]
     get = {(row["server"], row["command"], row["pipeline"]): row for row in results("hot_path")["rows"]}["9.1", "GET", 1]
     move = next(row for row in results("sizes")["rows"] if "a sixth of all slots" in row["of"])
     return table(
         ["measurement", "native", "valkey-swim"],
+        ["outage when a primary is killed, with six servers and a native node timeout of 2 s",
+         *(f"{short(statistics.median(side))} s" for side in outages)],
         ["time until a killed primary is replaced, with 100 servers and default settings",
          *(f"{span([one['promoted_s'] for one in side['failovers']])} s" for side in idle)],
         ["window of lost writes in a partition, with a native node timeout of 2 s", *(f"{span(side)} s" for side in windows)],
