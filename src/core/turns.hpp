@@ -20,7 +20,7 @@ struct Turns {
   // Sets the clock, runs `input`, and lets the components draw their conclusions. Inside a client's transaction, changes of slots
   // are only queued, because the next command may take them back.
   void run(Instant now, const auto& input, bool is_in_transaction = false) {
-    node.clock.now = now;
+    node.clock.advance_to(now);
     if (node.lease.until != Instant::long_ago()) node.lease.until = node.lease.deadline;
     input();
     advance(is_in_transaction);

@@ -456,7 +456,8 @@ def test_the_old_primary_keeps_its_data_when_the_new_one_has_crashed(has_restart
     if not has_restarted:
         wait_until(lambda: new.role() == "master", "the new primary resumes from its dump")
     restart_with_module(old)
-    wait_for_log(old, "has restarted with an older copy")
+    wait_for_log(old, "restarted with an older copy")
+    wait_until(lambda: f"the keys on {old.host}:{old.port} are not served" in str(new.call("SWIM.STATUS")), "the status warns")
     equal(old.call("DBSIZE"), 200, "the keys of the old primary")
     switch(old, "its log says why", 1)
     for server in old, new:

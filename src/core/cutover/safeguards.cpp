@@ -198,10 +198,10 @@ bool Safeguards::keeps_newer_copy(const ShardId& place) {
   const bool is_comparable =
       engine_.history == theirs->origin.history || (copy_.is_as_loaded() && !engine_.loaded_of);
   if (!theirs->resumed || !is_comparable || engine_.offset <= theirs->origin.offset) return false;
-  warn_once(local_.name_of(*primary) +
-            " has restarted with an older copy than this server has, so this server does not become "
-            "its replica. "
-            "Either restore this server's dump there, or delete the dump and restart this server");
+  warn_once(
+      local_.name_of(*primary) +
+      " has taken over or restarted with an older copy than this server has, so this server does not become "
+      "its replica. Either restore this server's dump there, or delete the dump and restart this server");
   return true;
 }
 

@@ -12,7 +12,14 @@ class Clock {
  public:
   explicit Clock(Instant start) : now(start) {}
   Instant now;
+  Instant resumed_at =
+      Instant::long_ago();  // The process was suspended, or its main thread busy, until then.
 
+  void advance_to(Instant at) {
+    constexpr Duration longest_gap = seconds(2);  // The server reports at least once a second.
+    if (at > now + longest_gap) resumed_at = at;
+    now = at;
+  }
   Instant wake_at(Instant at) const {
     wake_ = std::min(wake_, at);
     return at;

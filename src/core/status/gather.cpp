@@ -220,6 +220,23 @@ std::string left_out_warning(const Cluster& cluster, const Shard& shard, const N
          (accepts_flush ? "delete them with FLUSHALL, or if you " : "") + "start it with an empty folder";
 }
 
+// A server does not join a shard if that would discard keys that the shard lacks.
+std::optional<std::string> unjoined_data_warning(const Cluster& cluster) {
+  if (cluster.unowned().any()) return std::nullopt;
+  std::vector<std::string> servers;
+  for (const auto& shard : cluster.shards) {
+    const Node* node = shard.slots.none() && !shard.successor ? shard.primary() : nullptr;
+    if (node != nullptr && node->facts && node->facts->keys > 0 && !node->facts->serves &&
+        !node->facts->loading)
+      servers.push_back(node->address);
+  }
+  if (servers.empty()) return std::nullopt;
+  return "the keys on " + some_of(servers) +
+         " are not served, and may include writes that no other server has; the log of such a server says "
+         "how to keep or "
+         "discard its keys";
+}
+
 // Servers that have lost their disks form a cluster of their own if they are a majority and cannot reach the others.
 std::optional<std::string> foreign_seed_warning(const Cluster& cluster) {
   std::set<std::string> seeds;
@@ -258,6 +275,13 @@ std::vector<NodeId> ids_of(std::string_view text) {
   return ids;
 }
 
+// A process that resumes reads packets that have been waiting for it. Their sender may have gone on for long after it sent them.
+bool was_last_heard_on_resuming(const LocalNode& local, const contract::Member& member) {
+  constexpr Duration gossip_time = seconds(2);
+  return member.heard_at + gossip_time > local.clock.resumed_at &&
+         member.heard_at < local.clock.resumed_at + gossip_time;
+}
+
 std::vector<Seen> last_seen(const LocalNode& local, const std::vector<Voter>& voters) {
   const auto& members = local.view.members_of(local.shard());
   std::set<NodeId> nodes(members.begin(), members.end());
@@ -271,7 +295,8 @@ std::vector<Seen> last_seen(const LocalNode& local, const std::vector<Voter>& vo
       seen.silent_ms =
           static_cast<std::uint64_t>((local.clock.now - std::min(local.clock.now, member->heard_at)).ms());
     const auto told = local.view.offset(node);
-    if (told && (local.copy.grade() == CopyGrade::none || local.has_history(told->history)))
+    if (told && !was_last_heard_on_resuming(local, *member) &&
+        (local.copy.grade() == CopyGrade::none || local.has_history(told->history)))
       seen.offset = told->offset;
   }
   return all;
@@ -418,6 +443,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   cluster.sort_shards();
   add_replaced_servers(cluster);
   if (auto warning = foreign_seed_warning(cluster)) cluster.warnings.push_back(std::move(*warning));
+  if (auto warning = unjoined_data_warning(cluster)) cluster.warnings.push_back(std::move(*warning));
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : shared_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
   for (auto& warning : replaced_data_warnings(cluster)) cluster.warnings.push_back(std::move(warning));
