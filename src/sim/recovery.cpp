@@ -103,10 +103,7 @@ bool has_missed_writes(const Node& node, const core::EngineReport& report) {
   const auto served = node.shard_registers().find(std::string(core::served_key));
   if (served == node.shard_registers().end()) return false;
   const auto version = core::parse_version(served->second.value.value_or(""));
-  if (!version) return false;
-  if (node.engine().as_loaded()) return supersedes(*version, report.loaded);
-  return report.is_replica && !share_a_stream(*version, report.version) &&
-         supersedes(*version, report.version);
+  return version && supersedes(*version, node.engine().as_loaded() ? report.loaded : report.version);
 }
 
 bool leads_among(const shard_log::Configuration& configuration, const std::set<VoterUuid>& seats) {

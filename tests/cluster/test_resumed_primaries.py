@@ -74,7 +74,6 @@ def test_a_dump_without_a_history_wins_over_an_older_copy_whatever_the_clock_say
     dump = primary.folder / "dump.rdb"
     os.utime(dump, (dump.stat().st_mtime - 4,) * 2)
     replica.cont() if replica_was == "hanging" else replica.start()
-    wait_until(lambda: "it was away while the lost primary served" in replica.log(), "the replica waits", 60)
     data.start()
     serves(data, "key", "new")
 
@@ -85,13 +84,47 @@ def test_a_replica_that_was_suspended_during_a_restart_of_its_primary_takes_over
     replica.stop()
     lose(primary)
     resume_and_write(primary)
-    lose(primary)
+    primary.kill()  # It has become the only voter, so the replica needs its keeper in order to read the log.
     replica.cont()
     wait_until(lambda: "CLUSTER FAILOVER FORCE" in str(replica.call("SWIM.STATUS")), "the status advises a forced failover", 60)
     replica.runs_longer_than(5, "it has given the primary time to return")
     equal(replica.role(), "slave", "its role")
+    check("no more than" not in str(replica.call("SWIM.STATUS")), "the status does not rely on the offset from before the restart")
     replica.call("SWIM.CLUSTER", "FAILOVER", "FORCE")
     wait_until(lambda: replica.role() == "master" and replica.call("GET", "key") == "old", "it serves its older data")
+
+
+def test_a_primary_with_an_old_dump_waits_for_a_suspended_replica():
+    data = saved_set()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "new")
+    replica.stop()
+    primary.kill()
+    primary.start()
+    wait_until(lambda: "asking its replicas" in primary.log(), "the primary asks", 60)
+    primary.runs_longer_than(1, "it would have resumed if it did not wait")
+    replica.cont()
+    serves(data, "key", "new")
+
+
+def test_a_replica_does_not_overwrite_a_newer_one_that_waits_for_the_primary():
+    data = DataSet(3, 2, config=EVERY_SECOND).start()
+    primary, (newer, older) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    break_link(primary, older)
+    primary.call("SET", "key", "newer")
+    wait_until(lambda: newer.call("GET", "key") == "newer", "one replica has the write")
+    shut_down(newer)
+    wait_until(lambda: "fail" in primary.call("SWIM.CLUSTER", "NODES"), "the primary misses it")
+    primary.call("SET", "key", "newest")
+    wait_until(lambda: b"served" in (older.folder / "nodes.conf.swim").read_bytes(), "the log has the primary's version")
+    lose(primary)
+    newer.start()
+    for replica in newer, older:
+        wait_until(lambda r=replica: "it was away while the lost primary served" in r.log(), f"{replica} waits", 60)
+    older.call("CONFIG", "SET", "masterauth", "")
+    primary.start()
+    serves(data, "key", "newest")
 
 
 def test_a_primary_waits_for_a_replica_that_loads_a_full_sync():

@@ -1,43 +1,64 @@
 #include "core/failover/missed_writes.hpp"
 
-#include <tuple>
-
 #include "core/node/peers.hpp"
 #include "core/services/operations.hpp"
 
 namespace vswim::core {
 
-void MissedWrites::step() {
-  constexpr Duration retry_delay = milliseconds(200);
-  if (!local_.primary_here) return reset();
+void MissedWrites::watch_members() {
   std::set<NodeId> down;
   for (const auto& node : local_.shard_members()) {
     if (node != local_.self() && local_.is_gone(node)) down.insert(node);
   }
-  if (!s_.since && !std::ranges::includes(s_.down, down)) s_.since = engine_.offset;
+  if (!std::ranges::includes(s_.down, down)) s_.since = engine_.offset;
   if (down.empty()) s_.since.reset();
   s_.down = std::move(down);
-  if (!s_.since || (engine_.offset <= *s_.since && !engine_.has_uncounted_writes) || !clock_.due(s_.next_try))
-    return;
-  const DataVersion version = copy_.version();
+}
+
+// After a ping, it records the last write before that ping. So a replica that has missed only pings may still take over.
+void MissedWrites::choose_record() {
+  const bool is_uncounted = engine_.has_uncounted_writes;
+  if (!s_.since || (engine_.offset <= *s_.since && !is_uncounted)) return;
+  const DataVersion version = is_uncounted ? copy_.version() : copy_.version_at_last_write();
   // A new history gets its term a moment after it has begun. Without one, no replica could compare its copy with this version.
   if (!version.known() || version.term == 0) return;
-  const auto since = std::exchange(s_.since, std::nullopt);
-  operations_.write_log({local_.log_write(served_key, version_text(version))}, [=, this](const auto& done) {
-    if (!succeeded(done)) std::tie(s_.since, s_.next_try) = std::pair(since, now_ + retry_delay);
+  if (is_uncounted || version.offset > *s_.since) s_.since.reset();
+  if (version != log_.served()) s_.record = {version, now_};
+}
+
+// The record would also keep the running replicas from taking over, so they get time to receive that version first.
+bool MissedWrites::is_replicated(const Record& record) {
+  constexpr Duration timeout = seconds(1);
+  const auto has_it = [&](const NodeId& peer) {
+    return local_.is_remote(peer) || offsets_.has_reached(peer, record.version.offset, record.chosen_at);
+  };
+  if (local_.is_stopping() || std::ranges::all_of(local_.reachable_peers(), has_it) ||
+      clock_.due(record.chosen_at + timeout) || !VSWIM_RULE(missed_writes_replicated))
+    return true;
+  offsets_.request(record.chosen_at);
+  return false;
+}
+
+void MissedWrites::step() {
+  constexpr Duration retry_delay = milliseconds(200);
+  if (!local_.primary_here) return reset();
+  watch_members();
+  if (!s_.record) choose_record();
+  if (!s_.record || operations_.in_flight(s_.write) || !clock_.due(s_.next_try) || !is_replicated(*s_.record))
+    return;
+  const auto value = version_text(s_.record->version);
+  s_.write = operations_.write_log({local_.log_write(served_key, value)}, [this](const auto& done) {
+    if (s_.write != done.ticket) return;  // It was made before this node last stopped serving.
+    succeeded(done) ? s_.record.reset() : void(s_.next_try = now_ + retry_delay);
   });
 }
 
+// This does not depend on why the copy is old. Otherwise a replica that waits could be overwritten by one that has even less.
 bool has_missed_writes(const LocalNode& local) {
   const auto& named = local.log.primaryship();
   if (!VSWIM_RULE(missed_writes) || !named || !local.view.is_peer(named->node)) return false;
-  const DataVersion own = local.copy.version();
-  const DataVersion& served = local.log.served();
-  // A running replica that only lags behind its primary's stream may still take over. But it receives nothing from a primary
-  // that has restarted until it has synced again.
-  const bool has_missed_restart =
-      local.copy.is_current() && !share_a_stream(served, own) && VSWIM_RULE(missed_restart);
-  return (local.copy.is_as_loaded() || has_missed_restart) && supersedes(served, own) &&
+  return (local.copy.is_as_loaded() || VSWIM_RULE(missed_writes_in_memory)) &&
+         supersedes(local.log.served(), local.copy.version()) &&
          !replacement_of(local, *local.view.member(named->node));
 }
 

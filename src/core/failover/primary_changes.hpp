@@ -24,7 +24,7 @@ struct PrimaryChanges {
   ReplicaLinks links{services};
   ConfirmedCopy confirmed{services, offsets};
   Confirmer confirmer{services, proposer, links};
-  MissedWrites missed_writes{services};
+  MissedWrites missed_writes{services, offsets};
   Eligibility eligibility{services, confirmed};
   Restart restart{services, proposer, confirmed, eligibility};
   LastWrites last_writes{services};

@@ -39,6 +39,8 @@ void Responder::on_message(const NodeId& from, const OffsetQuestion& request) {
 void Responder::on_message(const NodeId& from, const RestartNotice& received) {
   const auto& named = log_.primaryship();
   if (!local_.speaks_for_own(from, received.shard) || !named || named->node != from) return;
+  // The primary has resumed since it sent this notice, and may have accepted writes.
+  if (received.term != 0 && received.term < named->revision.minor && VSWIM_RULE(restart_notice_term)) return;
   if (!local_.engine.is_known() || engine_.loading) return;
   eligibility_.on_restart_notice();
   // The copy of an ancestor can be compared only with another copy of the same shard.

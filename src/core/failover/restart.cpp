@@ -81,6 +81,7 @@ void Restart::ask(const std::vector<NodeId>& peers) {
   const auto has = came_back_with(local_);
   const RestartNotice plain{local_.shard(), has.loaded.offset, has.keys};
   RestartNotice versioned = plain;
+  versioned.term = log_.primaryship()->revision.minor;
   // Serving without data makes nothing newer.
   versioned.version = is_still_empty(local_) ? *log_.went_on_empty() : copy_.version();
   if (copy_.version_in_ancestor().known()) {
@@ -99,9 +100,12 @@ std::vector<NodeId> Restart::silent_remote_copies() const {
   return awaited_remote_copies(local_, [&](const NodeId& node) { return !s_.responses.contains(node); });
 }
 
-// A primary with nothing to serve also waits for replicas that seem dead, because they may have what it has lost.
+// A primary that may have lost writes also waits for replicas that seem dead, because they may only be suspended for a moment.
 std::vector<NodeId> Restart::whom_to_ask() const {
-  const auto peers = has_lost_all(local_) ? local_.shard_members() : local_.reachable_peers();
+  const bool has_all_writes =
+      has_everything(local_) || came_back_with(local_).loaded.final || !VSWIM_RULE(restart_awaits_failed);
+  const auto peers =
+      has_all_writes && !has_lost_all(local_) ? local_.reachable_peers() : local_.shard_members();
   auto nodes = holders();
   nodes.insert(peers.begin(), peers.end());
   nodes.insert(view_.may_be_leased().begin(), view_.may_be_leased().end());

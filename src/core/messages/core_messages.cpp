@@ -15,7 +15,8 @@ constexpr Overloaded layout{
       return io("offset", m.shard, m.offset, m.may_stand, m.synced, Trailing{m.version});
     },
     [](auto& io, Is<RestartNotice> auto& m) {
-      return io("restart?", m.shard, m.loaded_offset, m.keys, Trailing{m.version}, Trailing{m.ancestor});
+      return io("restart?", m.shard, m.loaded_offset, m.keys, Trailing{m.version}, Trailing{m.ancestor},
+                Trailing{m.term});
     },
     [](auto& io, Is<RestartAnswer> auto& m) {
       return io("restart", m.shard, m.stands, m.offset, m.keys, m.has_copy);

@@ -35,6 +35,7 @@ struct RestartNotice {  // the logged primary came back and asks its replicas be
   DataVersion version{};
   ShardId
       ancestor{};  // If it is not nil, `version` is that of a file of this shard, which a takeover has replaced.
+  std::uint64_t term = 0;  // The notice holds only in this term. Older releases send none.
 };
 struct RestartAnswer {
   ShardId shard;

@@ -55,6 +55,7 @@ class LineWriter {
   void add(const Trailing<const DataVersion>& field) {
     field.value.known() ? add(version_text(field.value)) : void();
   }
+  void add(const Trailing<const std::uint64_t>& field) { field.value == 0 ? void() : add(field.value); }
   void add(const Trailing<const ShardId>& field) { field.value.is_nil() ? void() : add(field.value); }
   template <class Tag, std::size_t size>
   void add(const Id<Tag, size>& id) {
@@ -116,7 +117,9 @@ class LineReader {
   }
   template <class Value>
   bool take(Trailing<Value> field) {
-    return next_ == words_.size() || take(field.value);
+    if (const auto first = next_; !take(field.value))
+      next_ = first;  // The word may be that of a later field.
+    return true;
   }
   template <class Value>
   bool take(OrDash<Value> field) {

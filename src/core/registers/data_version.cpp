@@ -11,6 +11,11 @@ namespace {
 
 constexpr std::string_view final_word = "final";
 
+// A term has one primary, whose offset keeps growing even if it renames its history.
+bool share_a_stream(const DataVersion& a, const DataVersion& b) {
+  return (!a.history.empty() && a.history == b.history) || (a.term != 0 && a.term == b.term);
+}
+
 Age age_in_stream(const DataVersion& copy, const DataVersion& other) {
   if (copy.offset > other.offset && !other.final) return Age::newer;
   if (copy.offset < other.offset && !copy.final) return Age::older;
@@ -25,11 +30,6 @@ Age order_of(const DataVersion& copy, const DataVersion& other) {
 }
 
 }  // namespace
-
-// A term has one primary, whose offset keeps growing even if it renames its history.
-bool share_a_stream(const DataVersion& a, const DataVersion& b) {
-  return (!a.history.empty() && a.history == b.history) || (a.term != 0 && a.term == b.term);
-}
 
 Age compare(const DataVersion& copy, const DataVersion& other, const DataVersion& origin) {
   if (!VSWIM_RULE(newest_copy)) return Age::unknown;

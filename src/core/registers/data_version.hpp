@@ -25,9 +25,6 @@ struct DataVersion {
 
 enum class Age : std::uint8_t { newer, older, equal, diverged, unknown };
 
-// Whether the offsets of the two versions count the same replication stream.
-bool share_a_stream(const DataVersion& a, const DataVersion& b);
-
 // How `copy` relates to `other`. Of two histories, the one with the later term is newer. If `origin`, the version at which the
 // history of `other` began, is known, a copy that went further than that has diverged.
 Age compare(const DataVersion& copy, const DataVersion& other, const DataVersion& origin = {});
