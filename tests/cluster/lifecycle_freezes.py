@@ -45,6 +45,25 @@ class FreezeActions:
             with contextlib.suppress(OSError), contextlib.closing(client):
                 self.reader.receive(client, *request)
 
+    def restart_in_freeze(self, server):
+        """The other servers of its shard thaw while it has to wait for them, so to the oracle they keep running."""
+        before = self.copies.survey(self.servers)
+        shards = {copy.shard for copy in before.copies if server.address in copy.addresses}
+        kept = [copy for copy in before.copies if copy.running and copy.shard in shards and server.address not in copy.addresses]
+        peers = [peer for peer in self.running() if any(peer.address in copy.addresses for copy in kept)]
+        for peer in peers:
+            peer.stop()
+        try:
+            self.with_machine([server])
+            after = self.copies.survey([other for other in self.servers if other not in peers])
+            self.losses.append(Loss(before, after._replace(copies=after.copies + kept)))
+            self.launch([server])
+            time.sleep(FREEZE_S)
+        finally:
+            self.thawed_at = now()
+            for peer in peers:
+                peer.cont()
+
     def freeze(self, server):
         user = DeletedUser(self, server)
         with self.frozen([server]):

@@ -122,7 +122,7 @@ class Script:
 
 
 def is_action(name, *arguments):
-    if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING | REGION_WITH_TARGET or name == "freeze":
+    if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING | REGION_WITH_TARGET or name in ("freeze", "restart_in_freeze"):
         return len(arguments) == 2 and arguments[0] in TARGETS and arguments[1].isdigit()
     if name in WITH_NUMBER | REGION_WITH_NUMBER or name == "scale_up":
         return len(arguments) == 1 and arguments[0].isdigit()
@@ -217,6 +217,8 @@ def with_freezes(script, rng):
     max_age, actions = rng.choice((100, 500, 2000)) if rng.random() < 1 / 3 else 0, list(script.actions)
     for _ in range(rng.randint(0, 2) if max_age or script.deployment.users == "yes" else 0):
         actions.insert(rng.randint(0, len(actions)), ("freeze", rng.choice(TARGETS), str(rng.randrange(SERVERS_MAX))))
+    if rng.random() < 0.25:
+        actions.insert(rng.randint(0, len(actions)), ("restart_in_freeze", "primary", str(rng.randrange(SERVERS_MAX))))
     return Script(dataclasses.replace(script.deployment, max_age=max_age), tuple(actions))
 
 

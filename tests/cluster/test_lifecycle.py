@@ -28,6 +28,12 @@ PINNED = {
         wait 1
         stop replica 0
         power_cycle""",
+    "old_dump_and_frozen_replica": """
+        shards=0 replicas=1 arbiters=1 files=dumps confirmed=no
+        save primary 0
+        wait 2
+        restart_in_freeze primary 0
+        wait 2""",
     "consumed_jobs": """
         shards=0 replicas=2 files=always confirmed=no
         wait 2
