@@ -89,7 +89,7 @@ def test_a_replica_that_was_suspended_during_a_restart_of_its_primary_takes_over
     wait_until(lambda: "CLUSTER FAILOVER FORCE" in str(replica.call("SWIM.STATUS")), "the status advises a forced failover", 60)
     replica.runs_longer_than(5, "it has given the primary time to return")
     equal(replica.role(), "slave", "its role")
-    check("no more than" not in str(replica.call("SWIM.STATUS")), "the status does not rely on the offset from before the restart")
+    check("no more than" not in str(replica.call("SWIM.STATUS")), "the status ignores the offset from before the restart")
     replica.call("SWIM.CLUSTER", "FAILOVER", "FORCE")
     wait_until(lambda: replica.role() == "master" and replica.call("GET", "key") == "old", "it serves its older data")
 
