@@ -2,6 +2,7 @@
 """Writes after a restart are recognized as new, and keys in the old files of a slot's former owner as old."""
 import os
 import pathlib
+import re
 import subprocess
 
 import pytest
@@ -104,6 +105,49 @@ def test_a_primary_with_an_old_dump_waits_for_a_suspended_replica():
     wait_until(lambda: "asking its replicas" in primary.log(), "the primary asks", 60)
     primary.runs_longer_than(1, "it would have resumed if it did not wait")
     replica.cont()
+    serves(data, "key", "new")
+
+
+def test_a_suspended_replica_waits_although_its_socket_holds_the_first_writes():
+    data = DataSet(2, 1, config=EVERY_SECOND | {"repl-ping-replica-period": 1000, "repl-timeout": 2000}).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+
+    def set_and_record(value):
+        primary.call("SET", "key", value)
+        version = "{master_replid}:[0-9]+:{master_repl_offset}".format(**primary.replication())
+        wait_until(lambda: re.search(version.encode(), (primary.folder / "nodes.conf.swim").read_bytes()), "it is recorded", 60)
+
+    replica.stop()
+    wait_until(lambda: "fail" in primary.call("SWIM.CLUSTER", "NODES"), "the primary misses it")
+    set_and_record("in the socket")
+    primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
+    set_and_record("new")
+    primary.kill()
+    replica.cont()
+    wait_until(lambda: "it was away while the lost primary served" in replica.log(), "the replica waits", 60)
+    primary.start()
+    serves(data, "key", "new")
+
+
+def test_an_outdated_replica_does_not_replace_an_empty_primary_while_another_has_more():
+    data = DataSet(3, 0, config=DUMPS).start()
+    primary, (outdated, newest) = data.primary(), data.replicas()
+    newest.call("CONFIG", "SET", "replica-priority", 0)
+    write(data, "SET", "key", "old")
+    shut_down(outdated)
+    wait_until(lambda: "fail" in primary.call("SWIM.CLUSTER", "NODES"), "the primary misses it")
+    primary.call("SET", "key", "new")
+    wait_until(lambda: b"served" in (newest.folder / "nodes.conf.swim").read_bytes(), "the log has the primary's version")
+    primary.kill()
+    (primary.folder / "dump.rdb").unlink(missing_ok=True)
+    primary.start()
+    outdated.start()
+    wait_until(lambda: "restarted" in outdated.log(), "the outdated replica knows of the restart", 60)
+    outdated.runs_longer_than(3, "it would have taken over")
+    advice = f"-p {newest.port} CLUSTER FAILOVER FORCE"
+    wait_until(lambda: advice in str(newest.call("SWIM.STATUS")), "the status names the replica with the newest copy")
+    newest.call("SWIM.CLUSTER", "FAILOVER", "FORCE")
     serves(data, "key", "new")
 
 

@@ -1,6 +1,7 @@
 #include "core/failover/election.hpp"
 
 #include "base/assert.hpp"
+#include "core/failover/missed_writes.hpp"
 #include "core/failover/remote_copies.hpp"
 #include "core/node/peers.hpp"
 
@@ -59,9 +60,11 @@ void Election::exchange() {
 // A silent peer counts with the offset that it last published, but only for one turn, so that it cannot block the others.
 std::vector<Candidate> Election::rivals(Instant since) const {
   std::vector<Candidate> others;
-  for (const auto& peer : local_.reachable_peers()) {
-    if (is_too_far_to_take_over(local_, peer)) continue;
+  for (const auto& peer : local_.shard_members()) {
+    // A peer that has just resumed may answer before it is known to be alive.
     const auto* fresh = uses_.offsets.answer(peer, since);
+    const bool is_present = peer != local_.self() && (fresh != nullptr || view_.is_alive(peer));
+    if (!is_present || is_too_far_to_take_over(local_, peer)) continue;
     const bool is_newer = fresh != nullptr && supersedes(fresh->version, uses_.eligibility.version());
     if (peer == s_.deposed || (log_.in_sync() && !log_.in_sync()->value.nodes.contains(peer) && !is_newer))
       continue;
@@ -101,6 +104,19 @@ bool Election::another_region_has_more() {
          });
 }
 
+// An empty primary waits for a manual failover if the replica with its data may not take over. An outdated copy must not end that
+// wait, because it would overwrite that replica.
+bool Election::another_has_missed_less(Instant since) const {
+  if (!uses_.eligibility.is_challenging_empty_primary() || !is_known_outdated(local_) ||
+      !VSWIM_RULE(missed_writes_yields))
+    return false;
+  if (log_.went_on_empty()) return false;  // The newer copies are those of the empty primary.
+  return std::ranges::any_of(local_.shard_members(), [&](const NodeId& peer) {
+    const auto* said = uses_.offsets.answer(peer, since);
+    return said != nullptr && supersedes(said->version, copy_.version());
+  });
+}
+
 // A replica waits for better ones for some turns, and then stands itself. The holder of a newer file gets more turns, because it
 // first gives the primary 3 s to come back.
 void Election::decide(Instant since) {
@@ -118,7 +134,7 @@ void Election::decide(Instant since) {
       s_.turns < (std::ranges::any_of(others, has_newer_file) ? most_turns_for_file : most_turns)) {
     ++s_.turns;
     s_.phase = Waiting{clock_.in(turn_per_rank * rank)};
-  } else if (another_has_confirmed(since) || another_region_has_more() ||
+  } else if (another_has_confirmed(since) || another_region_has_more() || another_has_missed_less(since) ||
              !uses_.proposer.propose(self.node, [this](const auto& done) { on_proposed(done); })) {
     s_.phase = Waiting{clock_.in(retry_delay)};
   } else {
@@ -160,23 +176,25 @@ void Election::step() {
   auto* exchanging = std::get_if<Exchanging>(&s_.phase);
   if (exchanging == nullptr) return;
   const Instant since = exchanging->since;
-  if (copy_.is_as_loaded() && peer_is_loading_files(local_))
+  if ((copy_.is_as_loaded() || is_known_outdated(local_)) && peer_is_loading_files(local_))
     exchanging->deadline = clock_.in(silence_timeout(local_, true));
-  // Remote replicas may seem to have failed because this one was cut off, or because they are frozen for a moment.
-  const Instant remote_deadline =
+  // Replicas with more data may seem to have failed because this one was cut off, or because they are frozen for a moment.
+  const Instant last_deadline =
       std::max(since + settings_.lease_ttl * 2, s_.deposed_at + silence_timeout(local_, false));
   const auto is_silent = [&](const NodeId& peer) {
     return peer != local_.self() && peer != s_.deposed && uses_.offsets.answer(peer, since) == nullptr;
   };
   const auto is_awaited = [&](const NodeId& peer) {
     if (!is_silent(peer)) return false;
-    const bool may_have_more = local_.is_remote(peer) && uses_.eligibility.may_be_outdated();
+    const bool may_have_more = local_.is_remote(peer)
+                                   ? uses_.eligibility.may_be_outdated()
+                                   : is_known_outdated(local_) && VSWIM_RULE(missed_writes_election);
     if (!may_have_more && is_too_far_to_take_over(local_, peer)) return false;
     const Duration round_trip = regions_differ(settings_.region, local_.region_of(peer))
                                     ? contract::max_region_round_trip(settings_.lease_ttl)
                                     : Duration{};
     return (view_.is_alive(peer) && !clock_.due(exchanging->deadline + round_trip)) ||
-           (may_have_more && !clock_.due(remote_deadline));
+           (may_have_more && !clock_.due(last_deadline));
   };
   // A primary that has left may have joined a successor of this shard. Writes here would then be lost.
   const bool awaits_news = is_in_unknown_shard(local_, *lost) && VSWIM_RULE(region_election_news) &&

@@ -46,6 +46,7 @@ class Election : Component {
   std::vector<Candidate> rivals(Instant since) const;
   bool another_has_confirmed(Instant since) const;
   bool another_region_has_more();
+  bool another_has_missed_less(Instant since) const;
   void decide(Instant since);
   void on_proposed(const contract::Completed& done);
 

@@ -95,8 +95,6 @@ bool Eligibility::awaits_newer_primary() const {
 bool Eligibility::may_be_outdated() const {
   if (settings_.confirming_replicas > 0 && confirmed_.is_in_memory()) return false;
   if (!VSWIM_RULE(region_outdated)) return copy_.is_as_loaded();
-  // A busy replica often lags for a moment, which must not keep its shard from failing over.
-  constexpr Duration tolerated_lag = seconds(5);
   const Instant behind_since = local_.engine.lag.behind_since();
   if (behind_since != Instant::never() && s_.lost_since > behind_since + tolerated_lag &&
       VSWIM_RULE(region_slow_replica))

@@ -29,6 +29,7 @@ class Eligibility : Component {
     return s_.challenge && s_.challenge->primary == primary;
   }
   bool is_challenging() const { return s_.challenge && now_ < s_.challenge->until; }
+  bool is_challenging_empty_primary() const { return is_challenging() && s_.challenge->is_empty; }
   // The primary has said that it has restarted, and it repeats that until it serves again.
   void on_restart_notice() { s_.primary_waits_until = now_ + challenge_time; }
   bool is_primary_waiting() const { return now_ < s_.primary_waits_until; }

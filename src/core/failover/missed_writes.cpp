@@ -10,30 +10,39 @@ void MissedWrites::watch_members() {
   for (const auto& node : local_.shard_members()) {
     if (node != local_.self() && local_.is_gone(node)) down.insert(node);
   }
-  if (!std::ranges::includes(s_.down, down)) s_.since = engine_.offset;
-  if (down.empty()) s_.since.reset();
+  if (!std::ranges::includes(s_.down, down)) {
+    s_.absence = {engine_.offset, now_};
+    s_.next_record = now_;
+  }
+  if (down.empty()) s_.absence.reset();
   s_.down = std::move(down);
 }
 
-// After a ping, it records the last write before that ping. So a replica that has missed only pings may still take over.
+// One record is not enough, because a suspended replica later finds the first writes in its socket. The intervals grow, so that a
+// member that never returns costs little.
 void MissedWrites::choose_record() {
   const bool is_uncounted = engine_.has_uncounted_writes;
-  if (!s_.since || (engine_.offset <= *s_.since && !is_uncounted)) return;
+  if (!s_.absence || (engine_.offset <= s_.absence->offset && !is_uncounted)) return;
+  // A replica that has missed only pings may still take over.
   const DataVersion version = is_uncounted ? copy_.version() : copy_.version_at_last_write();
   // A new history gets its term a moment after it has begun. Without one, no replica could compare its copy with this version.
-  if (!version.known() || version.term == 0) return;
-  if (is_uncounted || version.offset > *s_.since) s_.since.reset();
-  if (version != log_.served()) s_.record = {version, now_};
+  if (!version.known() || version.term == 0 || version == log_.served()) return;
+  if (!local_.is_stopping() && !clock_.due(s_.next_record)) return;
+  s_.record = {version, now_};
+  s_.next_record = VSWIM_RULE(missed_writes_repeated)
+                       ? now_ + std::max(seconds(1), (now_ - s_.absence->since) / 10)
+                       : Instant::never();
 }
 
 // The record would also keep the running replicas from taking over, so they get time to receive that version first.
 bool MissedWrites::is_replicated(const Record& record) {
-  constexpr Duration timeout = seconds(1);
-  const auto has_it = [&](const NodeId& peer) {
-    return local_.is_remote(peer) || offsets_.has_reached(peer, record.version.offset, record.chosen_at);
+  const auto is_awaited = [&](const NodeId& peer) {
+    const auto* said = offsets_.answer(peer, record.chosen_at);
+    return !local_.is_remote(peer) &&
+           (said == nullptr || (said->may_stand && said->offset < record.version.offset));
   };
-  if (local_.is_stopping() || std::ranges::all_of(local_.reachable_peers(), has_it) ||
-      clock_.due(record.chosen_at + timeout) || !VSWIM_RULE(missed_writes_replicated))
+  if (local_.is_stopping() || std::ranges::none_of(local_.reachable_peers(), is_awaited) ||
+      clock_.due(record.chosen_at + tolerated_lag) || !VSWIM_RULE(missed_writes_replicated))
     return true;
   offsets_.request(record.chosen_at);
   return false;
@@ -54,11 +63,14 @@ void MissedWrites::step() {
 }
 
 // This does not depend on why the copy is old. Otherwise a replica that waits could be overwritten by one that has even less.
+bool is_known_outdated(const LocalNode& local) {
+  return VSWIM_RULE(missed_writes) && (local.copy.is_as_loaded() || VSWIM_RULE(missed_writes_in_memory)) &&
+         supersedes(local.log.served(), local.copy.version());
+}
+
 bool has_missed_writes(const LocalNode& local) {
   const auto& named = local.log.primaryship();
-  if (!VSWIM_RULE(missed_writes) || !named || !local.view.is_peer(named->node)) return false;
-  return (local.copy.is_as_loaded() || VSWIM_RULE(missed_writes_in_memory)) &&
-         supersedes(local.log.served(), local.copy.version()) &&
+  return named && local.view.is_peer(named->node) && is_known_outdated(local) &&
          !replacement_of(local, *local.view.member(named->node));
 }
 

@@ -8,6 +8,9 @@
 
 namespace vswim::core {
 
+// A busy replica often lags for a moment, which must not keep its shard from failing over.
+constexpr Duration tolerated_lag = seconds(5);
+
 class MissedWrites : Component {
  public:
   MissedWrites(Services& services, PeerOffsets& offsets) : Component(services), offsets_(offsets) {}
@@ -15,6 +18,10 @@ class MissedWrites : Component {
   void reset() { s_ = {}; }
 
  private:
+  struct Absence {
+    std::uint64_t offset = 0;
+    Instant since;
+  };
   struct Record {
     DataVersion version;
     Instant chosen_at;
@@ -26,15 +33,16 @@ class MissedWrites : Component {
   PeerOffsets& offsets_;
   struct State {
     std::set<NodeId> down;
-    std::optional<std::uint64_t>
-        since;                     // the offset at which a replica went down, until a later write is recorded
-    std::optional<Record> record;  // It has not been committed yet.
+    std::optional<Absence> absence;  // of the member that went down last
+    std::optional<Record> record;    // It has not been committed yet.
     Ticket write;
-    Instant next_try{};
+    Instant next_record{}, next_try{};
   } s_;
 };
 
-// Whether this replica's copy is known to be older than the data of a primary that may come back.
+// Whether the shard log shows that a primary has had more than this replica's copy.
+bool is_known_outdated(const LocalNode& local);
+// The same, if that primary may still come back with its files.
 bool has_missed_writes(const LocalNode& local);
 
 }  // namespace vswim::core

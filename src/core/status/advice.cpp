@@ -145,12 +145,12 @@ std::string remedy_of_refusal(const Cluster& cluster, const Finding& finding, co
 }
 
 std::string remedy_of_idle_primary(const Shard& shard) {
-  auto others = replicas(shard, true);
-  std::erase_if(others, [](const Node* node) { return node->facts->keys == 0; });
-  if (shard.primary()->facts->keys > 0 || others.empty() || !std::ranges::all_of(others, &Node::no_failover))
+  const auto* best =
+      newest_copy(shard, [&](const Node& node) { return &node != shard.primary() && node.facts->keys > 0; });
+  if (shard.primary()->facts->keys > 0 || best == nullptr || !best->no_failover)
     return "wait if it has just started; its log says what it waits for";
-  const auto* best = std::ranges::max(others, {}, [](const Node* node) { return node->facts->offset; });
-  return "it restarted without data, and no replica may take over automatically, so promote one: " +
+  return "it restarted without data, and the replica with the newest copy may not take over automatically, "
+         "so promote it: " +
          at(*best, "CLUSTER FAILOVER FORCE");
 }
 

@@ -85,6 +85,7 @@ class Actor {
   void set_region(const Words& words);
   void set_latency(const Words& words);
   void drain(const Words& words);
+  void forbid_failover(const Words& words);
   void place_servers(const Words& words);
   void delay_replication(const Words& words);
   void add(const Words& words);

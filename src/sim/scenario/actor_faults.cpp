@@ -240,6 +240,14 @@ void Actor::drain(const Words& words) {
   }
 }
 
+void Actor::forbid_failover(const Words& words) {
+  if (words.size() < 3) puzzled(words);
+  for (const auto index : nodes_of(from(words, 2))) {
+    cluster_.node(index).config().replica_no_failover = true;
+    cluster_.node(index).reconfigure();
+  }
+}
+
 void Actor::place_servers(const Words& words) {
   if (words.size() != 2) puzzled(words);
   for (NodeIndex index = 0; index < cluster_.size(); ++index) {

@@ -39,6 +39,7 @@ std::span<const Actor::Verb> Actor::verbs() {
        &Actor::set_latency},
       {{"region east|west <node>...", "sets their swim.region"}, &Actor::set_region},
       {{"drain <node>...", "sets their swim.drain"}, &Actor::drain},
+      {{"no failover <node>...", "sets their cluster-replica-no-failover"}, &Actor::forbid_failover},
       {{"place servers", "sets swim.shards 1 on every node, so that free servers become replicas"},
        &Actor::place_servers},
       {{"delay replication <node> <node> <duration>",
