@@ -122,7 +122,7 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   for (const auto& node : local_.shard_members()) {
     const bool counts = s_.responses.contains(node)
                             ? VSWIM_RULE(region_restart_waits)
-                            : !has_everything(local_) && VSWIM_RULE(region_restart_patience);
+                            : !has_everything(local_) && VSWIM_RULE(restart_awaits_failed);
     if (may_be_in_another_region(local_, node) && counts) nodes.insert(node);
   }
   nodes.erase(local_.self());
