@@ -5,10 +5,21 @@
 
 namespace vswim::core {
 
+namespace {
+
+// A running member counts too if it receives nothing, and has only its file. It would take over with that file after a while.
+bool is_absent(const LocalNode& local, const NodeId& node) {
+  const bool is_unfed = local.says(node, &NodeInfo::lacks_link) || local.says(node, &NodeInfo::loads_files);
+  return local.is_gone(node) || (is_unfed && !local.view.offset(node).value_or(OffsetRegister{}).may_stand &&
+                                 !local.is_remote(node) && VSWIM_RULE(missed_writes_unfed));
+}
+
+}  // namespace
+
 void MissedWrites::watch_members() {
   std::set<NodeId> down;
   for (const auto& node : local_.shard_members()) {
-    if (node != local_.self() && local_.is_gone(node)) down.insert(node);
+    if (node != local_.self() && is_absent(local_, node)) down.insert(node);
   }
   if (!std::ranges::includes(s_.down, down)) {
     s_.absence = {engine_.offset, now_};
@@ -22,9 +33,13 @@ void MissedWrites::watch_members() {
 // member that never returns costs little.
 void MissedWrites::choose_record() {
   const bool is_uncounted = engine_.has_uncounted_writes;
-  if (!s_.absence || (engine_.offset <= s_.absence->offset && !is_uncounted)) return;
+  // The member may also lack writes from before its absence was noticed.
+  constexpr Duration idle_delay = seconds(2);
+  if (!s_.absence ||
+      (engine_.offset <= s_.absence->offset && !is_uncounted && !clock_.due(s_.absence->since + idle_delay)))
+    return;
   // A replica that has missed only pings may still take over.
-  const DataVersion version = is_uncounted ? copy_.version() : copy_.version_at_last_write();
+  const DataVersion version = is_uncounted ? copy_.version() : copy_.last_write();
   // A new history gets its term a moment after it has begun. Without one, no replica could compare its copy with this version.
   if (!version.known() || version.term == 0 || version == log_.served()) return;
   if (!local_.is_stopping() && !clock_.due(s_.next_record)) return;
@@ -38,7 +53,7 @@ void MissedWrites::choose_record() {
 bool MissedWrites::is_replicated(const Record& record) {
   const auto is_awaited = [&](const NodeId& peer) {
     const auto* said = offsets_.answer(peer, record.chosen_at);
-    return !local_.is_remote(peer) &&
+    return !local_.is_remote(peer) && !s_.down.contains(peer) &&
            (said == nullptr || (said->may_stand && said->offset < record.version.offset));
   };
   if (local_.is_stopping() || std::ranges::none_of(local_.reachable_peers(), is_awaited) ||
@@ -64,8 +79,14 @@ void MissedWrites::step() {
 
 // This does not depend on why the copy is old. Otherwise a replica that waits could be overwritten by one that has even less.
 bool is_known_outdated(const LocalNode& local) {
+  // A forced failover gives up the recorded writes. The new primary's copy keeps its old version until its first write.
+  const auto& synced = local.engine.told;
+  const DataVersion& served = local.log.served();
+  if (local.copy.is_current() && synced && synced->reign > served.term && synced->history != served.history &&
+      VSWIM_RULE(missed_writes_given_up))
+    return false;
   return VSWIM_RULE(missed_writes) && (local.copy.is_as_loaded() || VSWIM_RULE(missed_writes_in_memory)) &&
-         supersedes(local.log.served(), local.copy.version());
+         supersedes(served, local.copy.version());
 }
 
 bool has_missed_writes(const LocalNode& local) {

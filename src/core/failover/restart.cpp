@@ -120,9 +120,8 @@ std::vector<NodeId> Restart::whom_to_ask() const {
   // A remote replica that seems to have failed may only be frozen for a moment. And what it has responded still holds if the link
   // fails.
   for (const auto& node : local_.shard_members()) {
-    const bool counts = s_.responses.contains(node)
-                            ? VSWIM_RULE(region_restart_waits)
-                            : !has_everything(local_) && VSWIM_RULE(restart_awaits_failed);
+    const bool counts =
+        (s_.responses.contains(node) || !has_everything(local_)) && VSWIM_RULE(restart_awaits_failed);
     if (may_be_in_another_region(local_, node) && counts) nodes.insert(node);
   }
   nodes.erase(local_.self());

@@ -118,6 +118,11 @@ DataVersion DataCopy::version_at_last_write() const {
              : own;
 }
 
+DataVersion DataCopy::last_write() const {
+  if (last_write_.term == 0 || last_write_.history == version().history) return version_at_last_write();
+  return {last_write_.history, last_write_.term, last_write_.offset};
+}
+
 bool DataCopy::has_same_writes(const DataVersion& other) const {
   return is_intact() && last_write_.known() && other.history == last_write_.history &&
          other.offset >= last_write_.offset && other.offset <= quiet_until_ &&

@@ -47,7 +47,8 @@ class DataCopy {
   CopyGrade grade() const;
   DataVersion version() const;
   DataVersion version_in_ancestor() const;  // It is unknown unless the copy is that of an ancestor.
-  // An idle primary sends pings, which raise the version of a copy without changing its data. These two disregard them.
+  // An idle primary sends pings, which raise the version of a copy without changing its data. These three disregard them.
+  DataVersion last_write() const;  // It may belong to an earlier history.
   DataVersion version_at_last_write() const;
   bool has_same_writes(const DataVersion& other) const;
   // Another primary may have served for longer than `limit` before this server heard of it.

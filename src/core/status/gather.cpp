@@ -2,6 +2,7 @@
 
 #include "base/mutation.hpp"
 #include "base/text.hpp"
+#include "core/failover/missed_writes.hpp"
 #include "core/failover/remote_copies.hpp"
 #include "core/failover/rival_takeovers.hpp"
 #include "core/formation/places.hpp"
@@ -295,7 +296,8 @@ std::vector<Seen> last_seen(const LocalNode& local, const std::vector<Voter>& vo
       seen.silent_ms =
           static_cast<std::uint64_t>((local.clock.now - std::min(local.clock.now, member->heard_at)).ms());
     const auto told = local.view.offset(node);
-    if (told && !was_last_heard_on_resuming(local, *member) &&
+    const bool is_refuted = told && told->offset <= candidate_offset(local) && is_known_outdated(local);
+    if (told && !is_refuted && !was_last_heard_on_resuming(local, *member) &&
         (local.copy.grade() == CopyGrade::none || local.has_history(told->history)))
       seen.offset = told->offset;
   }
