@@ -130,6 +130,24 @@ def test_a_suspended_replica_waits_although_its_socket_holds_the_first_writes():
     serves(data, "key", "new")
 
 
+def test_a_restarted_replica_that_cannot_sync_waits_for_its_primary():
+    data = saved_set()
+    primary, (replica,) = data.primary(), data.replicas()
+    replica.config["masterauth"] = "wrong"
+    shut_down(replica)
+    replica.start()
+    replica.runs_longer_than(3, "it is a member again")
+    primary.call("SET", "key", "new")
+    version = "{master_replid}:[0-9]+:[0-9]+".format(**primary.replication()).encode()
+    wait_until(lambda: re.search(version, (replica.folder / "nodes.conf.swim").read_bytes()), "the log has a version", 60)
+    primary.runs_longer_than(3, "it has recorded the write")
+    shut_down(primary)
+    wait_until(lambda: "it was away while the lost primary served" in replica.log(), "the replica waits", 60)
+    replica.call("CONFIG", "SET", "masterauth", "")
+    primary.start()
+    serves(data, "key", "new")
+
+
 def test_an_outdated_replica_does_not_replace_an_empty_primary_while_another_has_more():
     data = DataSet(3, 0, config=DUMPS).start()
     primary, (outdated, newest) = data.primary(), data.replicas()
