@@ -71,7 +71,7 @@ void MissedWrites::step() {
   if (!s_.record || operations_.in_flight(s_.write) || !clock_.due(s_.next_try) || !is_replicated(*s_.record))
     return;
   const auto value = version_text(s_.record->version);
-  s_.write = operations_.write_log({local_.log_write(served_key, value)}, [this](const auto& done) {
+  s_.write = operations_.write_log({local_.log_write(served_key, value)}, [=, this](const auto& done) {
     if (s_.write != done.ticket) return;  // It was made before this node last stopped serving.
     succeeded(done) ? s_.record.reset() : void(s_.next_try = now_ + retry_delay);
   });
