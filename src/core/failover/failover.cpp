@@ -23,7 +23,7 @@ std::uint32_t rank_of(const Candidate& self, const std::vector<Candidate>& other
 std::string why_unusable(const EngineReport& engine, bool has_copy) {
   if (engine.loading) return "the data set is still being loaded";
   if (engine.sync_in_progress) return "a full sync is in progress";
-  return has_copy ? "" : "no sync of this shard's history was ever completed";
+  return has_copy ? "" : "no sync with the shard's latest primary has completed";
 }
 
 std::string why_not_stand(const EngineReport& engine, bool has_copy, const Settings& settings) {

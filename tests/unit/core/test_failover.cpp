@@ -221,7 +221,7 @@ TEST_CASE("a replica that never completed a sync never stands, and says so") {
   cluster->crash(0);
   cluster->run_for(seconds(10));
   CHECK_FALSE(is_primary(*cluster, 1));
-  CHECK(noted(*cluster, 1, "no sync of this shard's history"));
+  CHECK(noted(*cluster, 1, "no sync with the shard's latest primary"));
 }
 
 TEST_CASE("who is left alone in a shard whose primary went elsewhere stands with what it has") {
