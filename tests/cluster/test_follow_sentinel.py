@@ -152,8 +152,9 @@ def back(servers, beside, application, primary):
     return heir
 
 
-@pytest.mark.smoke
-def test_from_sentinel_to_a_set_and_back():
+@pytest.fixture
+def deployment():
+    """Yields the servers, the Sentinel beside each of them, and the application."""
     with Cluster(4, config=ON_DISK | {"cluster-enabled": "no", "swim.slots": "no", "swim.sentinel-name": NAME}) as servers:
         primary, *replicas, arbiter = servers
         beside = {server: StockSentinel(servers.folder, f"beside-{server.name}", native=True) for server in servers}
@@ -172,11 +173,43 @@ def test_from_sentinel_to_a_set_and_back():
         application.start()
         try:
             application.goes_on("with stock Sentinels")
-            heir = there(servers, beside, application)
-            check_data(heir, application)
-            check_data(back(servers, beside, application, heir), application)
+            yield servers, beside, application
         finally:
             application.ends.set()
+
+
+@pytest.mark.smoke
+def test_from_sentinel_to_a_set_and_back(deployment):
+    servers, beside, application = deployment
+    heir = there(servers, beside, application)
+    check_data(heir, application)
+    check_data(back(servers, beside, application, heir), application)
+
+
+def test_after_an_abort_before_the_takeover_the_sentinels_can_fail_over_again(deployment):
+    servers, beside, application = deployment
+    primary, *replicas, arbiter = servers
+    for replica in replicas:
+        end(beside[replica])
+        restart_with_module(replica)
+    end(beside[arbiter])
+    arbiter.start()
+    end(beside[primary])
+    wait_ready([*replicas, arbiter])
+
+    end(arbiter)
+    for replica in replicas:
+        restart_plain(replica, primary, beside[replica])
+    for server in primary, arbiter:
+        beside[server].watch(primary)
+    application.goes_on("aborted")
+    check_data(primary, application)
+
+    sentinel = beside[arbiter]
+    wait_until(lambda: ask(sentinel.address, ("SENTINEL", "FAILOVER", NAME)) == ["OK"], "a Sentinel starts a failover", 60)
+    successor = wait_until(lambda: [r for r in replicas if r.role() == "master"], "a replica is promoted", 60)[0]
+    wait_until(lambda: follows(primary, successor), "the old primary follows its successor", 60)
+    equal(ask(successor.address, ("SELECT", 9), ("GET", "where"))[1], "9", "a key on the successor")
 
 
 if __name__ == "__main__":
