@@ -100,10 +100,12 @@ def take_over(cluster, programs, pairs):
     wait_until(lambda: served_here(followers), "every shard serves")
     programs.during("the old primaries are restarted", lambda: restart_old(cluster, pairs))
     time.sleep(CALM_S)  # behind it calls have to succeed again
+    blocked = [line for server in cluster for line in server.call("CLIENT", "LIST").splitlines() if "flags=b" in line]
     told = [(library, program.stop(HANG_S + 30)) for library, program in programs.running]
     kinds = [(library, kind, calls) for library, each in told for kind, calls in each.items() if kind != "unhandled"]
     wrong = [text for each in kinds for text in complaints(*each)]
-    check(not wrong, "\n".join(wrong))
+    unhandled = {library.name: each["unhandled"] for library, each in told if "unhandled" in each}
+    check(not wrong, "\n".join([*wrong, f"unhandled errors: {unhandled}", "clients that the servers had blocked:", *blocked]))
 
 
 def test_libraries_go_on_through_the_switch():

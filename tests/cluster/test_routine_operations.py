@@ -504,6 +504,7 @@ def test_a_replica_in_its_first_sync_redirects_readers():
         primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 600)
         wait_until(lambda: replica.call("CLUSTER", "REPLICATE", primary.id()), "REPLICATE is accepted")
         wait_until(lambda: primary.replication()["connected_slaves"] == "1", "the replica waits for its sync")
+        wait_until(lambda: "CLUSTERDOWN" not in str(read_at_replica(replica, "key")), "it has a lease in its new shard")
         check("MOVED" in str(read_at_replica(replica, "key")), "a reader is sent to the primary")
         primary.call("CONFIG", "SET", "repl-diskless-sync-delay", 0)
         wait_until(lambda: read_at_replica(replica, "key") == "value", "the replica answers")
