@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from harness import Cluster, RespError, check, equal, main, say, wait_until
+from harness import Cluster, check, equal, main, say, wait_until
 from resp import tag_of
-from test_migrate_slots import migrate, migrations, noise, two_shards, wait_ended
+from test_migrate_slots import hold, migrate, noise, two_shards, wait_ended, wait_state
 
 pytestmark = [pytest.mark.module_only("8.0 has no MIGRATESLOTS"), pytest.mark.also_on("8.0")]
 
@@ -40,25 +40,6 @@ def settled(read):
         last = now
 
 
-def stop_behind_the_fence(source, target, slot):
-    """A migration whose fence is up and whose target is stopped; None when it was over before that."""
-    name = migrate(source, target, (slot, slot))
-    probe = source.connect(timeout_s=30)
-    while True:
-        probe.send(("GET", f"k0{{{tag_of(slot)}}}"))
-        if not probe.answers_within(0.001):
-            break
-        if isinstance(probe.read(), RespError):
-            return name, None
-    target.stop()
-    state = next(m["state"] for m in migrations(source) if m["name"] == name)
-    paused = state in ("failover-paused", "failover-granted")
-    if not paused or probe.answers_within(0.15):
-        target.cont()
-        return name, None
-    return name, probe
-
-
 def test_flushall_waits_behind_the_fence():
     """Natively the pause at the end of a slot's migration holds FLUSHALL as every other write."""
     with Cluster(4).start() as cluster:
@@ -66,15 +47,10 @@ def test_flushall_waits_behind_the_fence():
         slot, other = slots[0], tag_of(slots[1])
         fill(source, slot)
         source.call("SET", f"other{{{other}}}", "1")
-        for _ in range(TRIES):
-            name, held = stop_behind_the_fence(source, target, slot)
-            if held:
-                break
-            wait_ended(source, name)
-            wait_ended(target, name)
-            wait_ended(target, migrate(target, source, (slot, slot)))
-        else:
-            raise AssertionError("no fence was met")
+        hold(cluster, "PREVENT-FAILOVER", True)
+        wait_state(source, migrate(source, target, (slot, slot)), "failover-granted")
+        held = source.connect(timeout_s=60)
+        held.send(("GET", f"k0{{{tag_of(slot)}}}"))
         try:
             flush, script, queued, watched = (source.connect(timeout_s=60) for _ in range(4))
             flush.send(("FLUSHALL",))
@@ -90,7 +66,7 @@ def test_flushall_waits_behind_the_fence():
             for waiting, what in ((flush, "FLUSHALL"), (script, "a script's"), (queued, "in a transaction")):
                 check(not waiting.answers_within(0.05), f"{what} waits for the end of the fence")
         finally:
-            target.cont()
+            hold(cluster, "PREVENT-FAILOVER", False)
         found = held.read()
         equal(flush.read(), "OK", "FLUSHALL")
         equal(script.read(), "OK", "the script")
