@@ -20,6 +20,14 @@ std::uint64_t term_of_data(const LocalNode& local) {
   return local.engine.told ? local.engine.told->reign : 0;
 }
 
+// A follower, whose shard has no slots yet, begins a new term for the history that its next full sync brings. Its replicas are still
+// connected then, and their old history must stay in the old term.
+std::uint64_t term_of_history(const LocalNode& local, const std::string& history) {
+  const auto& told = local.engine.told;
+  const bool is_replica_of_follower = local.is_replica_role() && !local.log.slots().owns_any();
+  return is_replica_of_follower && told && told->history == history ? told->reign : term_of_data(local);
+}
+
 }  // namespace
 
 // ---- what the engine has ----
@@ -77,7 +85,7 @@ void Role::on_report(const EngineReport& report) {
   // The order has to be one of this shard, because the link to a former primary is still up right after a move.
   const bool is_in_sync = report.is_replica && report.link_up && followed(local_) != nullptr;
   if (is_in_sync) node_.copy.on_in_sync();
-  const KnowHistory known{report.history, local_.shard(), term_of_data(local_)};
+  const KnowHistory known{report.history, local_.shard(), term_of_history(local_, report.history)};
   if ((is_in_sync || (local_.primary_here && !report.is_replica)) && !known.history.empty() &&
       engine.told != known)
     out_.act(KnowHistory{engine.told.emplace(known)});
