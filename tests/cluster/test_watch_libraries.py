@@ -40,7 +40,7 @@ CASES = [
 # A native cluster gives these errors to the application, too (VSWIM_NATIVE=1): at any change, or only while a slot is half moved.
 PHPREDIS_ERRORS = ("Error processing EXEC across the cluster", "Can't process MULTI sequence when cluster is resharding")
 NATIVE_ERRORS = {"phpredis": PHPREDIS_ERRORS}
-NATIVE_RESHARD_ERRORS = NATIVE_ERRORS | {"redis-py": ("MovedError(",)}
+NATIVE_RESHARD_ERRORS = NATIVE_ERRORS | {"redis-py": ("MovedError(", "AskError(")}
 
 
 class Loop:
