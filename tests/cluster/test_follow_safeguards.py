@@ -211,6 +211,7 @@ def test_two_native_primaries_prevent_a_takeover():
     migrate(follower)
     rival.call("REPLICAOF", "NO", "ONE")
     wait_until(lambda: "are both primaries" in str(follow(follower)["missing"]), "the follower has seen both")
+    wait_until(lambda: "is still a replica" not in str(follow(follower)["missing"]), "the source no longer lists the rival")
     check("are both primaries" in command_takeover(follower), "the takeover is refused")
     end(rival)
     wait_ready([follower])
