@@ -75,7 +75,7 @@ def test_all_copies_are_promoted_after_the_source_was_created_anew_with_fewer_sh
 
 
 def take_over_after_a_missed_full_sync(config=None):
-    """A source that restarts from its append-only file counts its offset from 0 again. Returns the follower and its replica."""
+    """A source that restarts from its append-only file counts its offset from 0 again. Returns the standby and its follower."""
     (primary,) = source = Cluster(1, config={"appendonly": "yes"}).start()
     source.create_small(source[:], [])
     standby = standby_of(source, 2, config)
@@ -88,24 +88,22 @@ def take_over_after_a_missed_full_sync(config=None):
     primary.start()
     wait_until(lambda: primary.call("SET", "last", "write"), "the source serves again")
     wait_until(lambda: follower.call("DBSIZE") == KEYS + 1 and command_takeover(follower) == "OK", "the takeover", 60)
-    return follower, replica
+    return standby, follower
 
 
 def test_a_replica_that_has_missed_a_full_sync_of_its_follower_does_not_pass_for_newer():
-    follower, _ = take_over_after_a_missed_full_sync()
+    _, follower = take_over_after_a_missed_full_sync()
     shut_down(follower)
     check("handing primaryship to" not in follower.log(), "the follower has not handed over to a replica without the last write")
 
 
 def test_the_append_only_file_of_such_a_replica_does_not_pass_for_newer_either():
-    follower, replica = servers = take_over_after_a_missed_full_sync({"appendonly": "yes"})
-    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "the follower has a file again")
+    standby, follower = take_over_after_a_missed_full_sync({"appendonly": "yes"})
+    standby.wait_on_disk()
     follower.runs_longer_than(1, "it has noted the version of that file")
-    for server in replica, follower:
-        server.kill()
-    for server in servers:
-        server.start()
-    primary = wait_until(lambda: [server for server in servers if attempt(server, "SET", "key", "new")], "a server serves", 60)[0]
+    standby.kill()
+    standby.start()
+    primary = wait_until(lambda: [server for server in standby if attempt(server, "SET", "key", "new")], "a server serves", 60)[0]
     equal(primary.call("GET", "last"), "write", "the last write of the source")
 
 
