@@ -63,7 +63,7 @@ def test_flushall_waits_behind_the_fence():
             inner = source.ask("EVAL", "return server.call('FLUSHALL')", 1, f"other{{{other}}}")
             check("TRYAGAIN" in str(inner), f"FLUSHALL in a script with a key: {inner}")
             equal(source.call("GET", f"other{{{other}}}"), "1", "other slots are served")
-            for waiting, what in ((flush, "FLUSHALL"), (script, "a script's"), (queued, "in a transaction")):
+            for waiting, what in ((held, "GET"), (flush, "FLUSHALL"), (script, "a script's"), (queued, "in a transaction")):
                 check(not waiting.answers_within(0.05), f"{what} waits for the end of the fence")
         finally:
             hold(cluster, "PREVENT-FAILOVER", False)
