@@ -16,6 +16,16 @@ void Safeguards::warn_once(const std::string& text) {
   if (std::exchange(s_.last_warning, text) != text) out_.warn(text);
 }
 
+// It is null unless the source primary has given up its slots, and has answered since the link was lost.
+const source::Shard* Safeguards::former_owner() const {
+  const auto& owner = machine_.former_owner();
+  return owner && owner->asked_at > s_.linked_at ? &owner->shard : nullptr;
+}
+
+const source::Shard* Safeguards::source_shard() const {
+  return former_owner() != nullptr ? former_owner() : following_.followed_shard();
+}
+
 // An append-only file has no replication history to compare. But a source that was running at its last write has not restarted.
 bool Safeguards::was_running_at_last_write(const source::Shard& shard) const {
   const auto& age_ms = engine_.loaded_age_ms;
@@ -54,16 +64,18 @@ bool Safeguards::may_be_outdated(const source::Shard& shard) const {
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
 // even if its history gets a new id meanwhile. Or this shard has taken writes of its own.
 bool Safeguards::would_lose_data(const source::Shard& shard) const {
-  return shard.answers && engine_.keys > 0 && !shard.includes(engine_.history, engine_.offset) &&
-         ((keys_to_compare(shard) * 2 < engine_.keys && !was_running_at_last_write(shard)) ||
-          may_be_outdated(shard) || (!refused_history().empty() && VSWIM_RULE(cutover_refusal_lasts)) ||
-          has_served(local_));
+  if (!shard.answers || engine_.keys == 0 || shard.includes(engine_.history, engine_.offset)) return false;
+  if ((!refused_history().empty() && VSWIM_RULE(cutover_refusal_lasts)) || has_served(local_)) return true;
+  if (shard.slots.none()) return shard.keys * 2 < engine_.keys;
+  return (keys_to_compare(shard) * 2 < engine_.keys && !was_running_at_last_write(shard)) ||
+         may_be_outdated(shard);
 }
 
 bool Safeguards::source_is_sound() {
   following_.read_again_after(s_.linked_at);
-  const auto* shard = following_.followed_shard();
-  if (shard == nullptr || !shard->answers || following_.topology()->read_at <= s_.linked_at) return false;
+  const auto* shard = source_shard();
+  if (shard == nullptr || !shard->answers || shard->primary != following_.primary_to_follow()) return false;
+  if (shard != former_owner() && following_.topology()->read_at <= s_.linked_at) return false;
   const auto refusal = why_source_is_refused();
   if (!refusal.empty() && std::exchange(s_.refused_history, shard->history) != shard->history)
     out_.warn(refusal);
@@ -85,7 +97,7 @@ bool Safeguards::accepts_any_source() const { return s_.accepts_source || follow
 // Offsets are compared within a term, and a full sync may begin them anew. Without a new term, a replica that has missed that sync
 // could pass for newer than its follower.
 bool Safeguards::needs_new_term() const {
-  const auto* shard = following_.followed_shard();
+  const auto* shard = source_shard();
   return shard != nullptr && engine_.keys > 0 && !shard->includes(engine_.history, engine_.offset) &&
          following_.leads_shard() && local_.engine.told &&
          local_.engine.told->reign == log_.primaryship()->revision.minor && !local_.only_member();
@@ -110,10 +122,6 @@ void Safeguards::step() {
   s_.has_held_lease |= local_.leased();
   if (engine_.link_up || !following_.is_follower()) s_.accepts_source = false;
   note_rejected_writes();
-  // A cutover that begins now must not connect this server to a source that it has not examined.
-  if (following_.is_follower() && local_.leased() && cutover_record(local_) == nullptr && !engine_.link_up &&
-      engine_.keys > 0 && !following_.primary_to_follow())
-    s_.is_detached = true;
 }
 
 // From 9.1 on, a primary writes its dump in the format of its replica.
@@ -136,7 +144,7 @@ std::string Safeguards::refused_history() const {
 }
 
 std::string Safeguards::why_source_is_refused() const {
-  const auto* shard = following_.followed_shard();
+  const auto* shard = source_shard();
   if (shard == nullptr || engine_.link_up || accepts_any_source() || !would_lose_data(*shard)) return "";
   if (following_.has_to_choose_primary()) return "";  // It may not be this one that it has to follow.
   if (has_served(local_))
@@ -155,6 +163,7 @@ std::string Safeguards::why_source_is_refused() const {
 }
 
 // The server would reconnect by itself and accept any full sync, so it is detached until the source has been examined again.
+// That includes the time of a cutover, during which the source may also restart.
 bool Safeguards::may_connect_to_source() {
   // After a restart the log is replayed, and passes through times at which this shard had not taken over yet. Only a node that
   // has all settled entries gets a lease.
@@ -163,19 +172,14 @@ bool Safeguards::may_connect_to_source() {
     s_.linked_at = now_;
     s_.refused_history.clear();
   }
-  // A cutover has to catch up with a source that may already have given up its slots, and cannot be examined then.
-  const bool takes_over = (!machine_.is_idle() || cutover_record(local_) != nullptr) && !s_.is_detached;
-  if (engine_.link_up || engine_.sync_in_progress) {
-    s_.is_detached = false;
-  } else {
-    s_.is_detached = !(engine_.keys == 0 || accepts_any_source() || takes_over || source_is_sound()) ||
-                     sends_unloadable_dump() || (!takes_over && following_.has_to_choose_primary());
-    if (!s_.is_detached && !takes_over && needs_new_term()) {
-      restart_.propose_self();
-      s_.is_detached = true;
-    }
-  }
-  return !s_.is_detached;
+  if (engine_.link_up || engine_.sync_in_progress) return true;
+  if (!machine_.is_idle() && !VSWIM_RULE(cutover_examines_source)) return true;
+  if (!(engine_.keys == 0 || accepts_any_source() || source_is_sound()) || sends_unloadable_dump() ||
+      following_.has_to_choose_primary())
+    return false;
+  if (!needs_new_term()) return true;
+  restart_.propose_self();
+  return false;
 }
 
 // ---- a follower that could not apply a write, and restarts with its dump ----

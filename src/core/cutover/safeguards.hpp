@@ -26,6 +26,8 @@ class Safeguards : Component {
 
  private:
   void warn_once(const std::string& text);
+  const source::Shard* former_owner() const;
+  const source::Shard* source_shard() const;
   bool was_running_at_last_write(const source::Shard& shard) const;
   std::uint64_t keys_to_compare(const source::Shard& shard) const;
   bool may_be_outdated(const source::Shard& shard) const;
@@ -44,7 +46,6 @@ class Safeguards : Component {
     Instant linked_at = Instant::long_ago();  // when the link to the source was last seen up
     bool has_held_lease = false;
     bool accepts_source = false;
-    bool is_detached = false;      // until the source has been examined
     bool has_copied_anew = false;  // since the server last rejected a write
     std::string refused_history;   // of a source primary that has come back without its data
     std::string last_warning;

@@ -21,6 +21,7 @@ constexpr Duration coordinator_timeout = seconds(5);
 constexpr Duration offset_interval = milliseconds(1), inspection_interval = milliseconds(300);
 
 const std::vector<std::string> read_info = {"INFO", "replication", "swim"}, read_nodes = {"CLUSTER", "NODES"};
+const std::vector<std::string> read_info_and_keys = {"INFO", "replication", "swim", "keyspace"};
 // These fail in any case. The error shows whether the command would be allowed.
 const std::vector<std::string> try_deletion = {"CLUSTER", "DELSLOTSRANGE", "1", "0"},
                                try_config_set = {"CONFIG", "SET", "min-replicas-to-write", "-1"};
@@ -119,6 +120,7 @@ void ShardCutover::begin(const FollowedShard& source) {
 
 ShardCutover::Phase ShardCutover::finish() {
   order_ = {};
+  former_owner_.reset();
   return Idle{};
 }
 
@@ -307,11 +309,17 @@ ShardCutover::Next ShardCutover::advance(const Recording&, const Input&, Output&
 
 ShardCutover::Next ShardCutover::advance(const Inspecting& phase, const Input& in, Output& out) {
   if (in.now < phase.not_before) return wait_until(phase.not_before, out);
-  const auto response = call({read_nodes, read_info}, out);
+  const auto response = call({read_nodes, read_info_and_keys}, out);
   if (!response) return std::nullopt;
   const auto state = response->is_complete(2)
                          ? source::parse_server_state(response->replies[1], response->replies[0])
                          : std::nullopt;
+  former_owner_.reset();
+  if (state && state->position && (state->slots & record_.source.slots).none()) {
+    former_owner_ = FormerOwner{phase.not_before, {}};
+    former_owner_->shard.primary = record_.source.primary;
+    source::add_primary_info(former_owner_->shard, reply_text(response->replies[1]));
+  }
   if (auto next = state ? after_inspection(*state, in) : std::nullopt) return next;
   return after_silence(phase, *response, in);
 }

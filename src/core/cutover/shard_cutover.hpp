@@ -21,6 +21,7 @@
 #include "core/registers/cutover_records.hpp"
 #include "core/source/requests.hpp"
 #include "core/source/server_state.hpp"
+#include "core/source/topology.hpp"
 
 namespace vswim::core::cutover {
 
@@ -47,6 +48,12 @@ class ShardCutover {
     Instant deadline = Instant::never();
   };
 
+  // The source no longer lists a primary that has given up its slots, so only this machine knows its state.
+  struct FormerOwner {
+    Instant asked_at;
+    source::Shard shard;  // It has no slots.
+  };
+
   // `source` counts only if no cutover is under way.
   void advance_to(Stage goal, const FollowedShard& source);
   // Completes the cutover even if the source primary does not answer. In that case the shard takes the slots of `assignment`.
@@ -61,6 +68,7 @@ class ShardCutover {
   Stage reached() const;
   const CutoverRecord& record() const { return record_; }
   const std::string& error() const { return error_; }
+  const std::optional<FormerOwner>& former_owner() const { return former_owner_; }
   // Nothing more will arrive from the source, so the server may be promoted without waiting for the log.
   bool has_final_copy() const { return copy_ != Copy::follows; }
   bool may_lack_writes() const { return copy_ == Copy::incomplete; }
@@ -173,6 +181,7 @@ class ShardCutover {
   CutoverRecord record_;
   Copy copy_ = Copy::follows;
   bool source_was_taken_ = false;  // Another standby has its slots, and may have taken writes since.
+  std::optional<FormerOwner> former_owner_;
   std::string error_;
 };
 

@@ -77,8 +77,9 @@ void Takeover::add_follower_state(const FollowedShard& followed, Report& report)
   report.primary = followed.primary.text();
   report.is_linked = engine_.is_linked();
   report.lag = uses_.following.lag(now_);
+  const auto refusal = uses_.safeguards.why_source_is_refused();
+  if (!machine_.is_idle() && !machine_.has_final_copy() && !refusal.empty()) report.error = refusal;
   if (machine_.is_idle()) {
-    const auto refusal = uses_.safeguards.why_source_is_refused();
     report.loss = refusal.empty() ? uses_.configuration.obstacle() : refusal;
     // Without that record it could not take over after a restart.
     if (report.loss.empty() && report.is_linked &&
