@@ -5,11 +5,24 @@
 
 namespace vswim::core {
 
+namespace {
+
+// A cutover deletes the slots of its source, with which a follower may still have to catch up.
+bool keeps_keys_of_former_slots(const LocalNode& local) {
+  for (std::uint16_t bucket = 0; bucket < bucket_count; ++bucket) {
+    if (local.log.revision(slots_key(bucket))) return local.engine.report.keys > 0;
+  }
+  return false;
+}
+
+}  // namespace
+
 bool may_overwrite(const LocalNode& local, Instant now, bool follows_source, bool may_have_newer_data) {
   const bool has_data = local.primary_here || (follows_source && local.copy.is_current());
   if (!has_data || now >= local.lease.current() || may_have_newer_data) return false;
   // This may be a fresh node at the address of a primary that lost its state, and the asker a replica of that primary.
-  return local.log.slots().owns_any() || local.shard_members().size() > 1;
+  return local.log.slots().owns_any() || local.shard_members().size() > 1 ||
+         keeps_keys_of_former_slots(local);
 }
 
 bool is_primary_silent(const LocalNode& local, Instant leaseless_since) {
