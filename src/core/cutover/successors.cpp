@@ -97,13 +97,18 @@ void add_unplaced_copies(const Reports& reports, const std::vector<FollowedShard
 
 // The source may have failed over to a server that got the module only afterwards, so neither its key count nor its offset shows
 // that its copy is older. Only the old primary's own file may be discarded without a version. A set reports no slots of its keys.
-Entry unplaced_member_with_other_writes(const Report& successor, const Reports& reports,
+Entry unranked_member_with_other_writes(const Reports::value_type& chosen, const Reports& reports,
                                         const Choices& choices, const HasAddress& has_address) {
+  const Report& successor = chosen.second;
   if (successor.is_linked || successor.reached != Stage::none || !VSWIM_RULE(cutover_unplaced_copy))
     return nullptr;
   const auto found = std::ranges::find_if(reports, [&](const auto& entry) {
     const auto& [node, other] = entry;
-    if (!primary_of(other, reports).empty() || other.follower || other.key_count == 0) return false;
+    // A file without a version is known to be older only than the copy of its own primary.
+    const auto primary = primary_of(other, reports);
+    const bool is_ranked = !primary.empty() && (other.copy != CopyKind::append_only ||
+                                                (has_address && has_address(chosen.first, primary)));
+    if (is_ranked || other.follower || other.key_count == 0) return false;
     const bool overlaps = other.with_keys.none() || (other.with_keys & successor.with_keys).any();
     const bool is_chosen =
         std::ranges::any_of(choices, [&](const auto& one) { return one.second.best == &entry; });
@@ -191,7 +196,7 @@ Successors choose_successors(const Reports& reports, const std::vector<FollowedS
     const auto& [node, report] = *choice.best;
     result.divided |= with_keys & report.with_keys & unserved;
     with_keys |= report.with_keys;
-    if (const auto other = unplaced_member_with_other_writes(report, reports, choices, has_address))
+    if (const auto other = unranked_member_with_other_writes(*choice.best, reports, choices, has_address))
       result.doubt = {node, other->first};
     if (choice.assigned.any() || choice.listed.none()) result.shards[node] = {primary, choice.assigned};
   }

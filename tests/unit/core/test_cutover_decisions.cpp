@@ -141,6 +141,20 @@ TEST_CASE("a copy of another history is not discarded, whatever its key count an
   CHECK_FALSE(is_in_doubt(source::stream_position("promoted", 6), 0, false));
 }
 
+TEST_CASE("an append-only file without a version is discarded only for the copy of its own primary") {
+  const Report file{
+      .id = 1, .primary = "a:1", .with_keys = slots("1"), .copy = CopyKind::append_only, .key_count = 100};
+  const auto is_in_doubt = [&](const Report& other, const NodeId& old_primary) {
+    return choose_successors({{node('1'), other}, {node('2'), file}}, {}, slots("0-9"),
+                             [&](const NodeId& one, const std::string&) { return one == old_primary; })
+        .doubt.has_value();
+  };
+  CHECK(is_in_doubt(follower("a:1", 5, "0-9", "1"), NodeId{}));
+  CHECK(is_in_doubt(file, NodeId{}));
+  CHECK_FALSE(is_in_doubt(file, node('1')));
+  CHECK_FALSE(is_in_doubt(file, node('2')));
+}
+
 TEST_CASE("a native replica is named unless a member has all of its writes") {
   Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")}};
   const auto is_named = [&](const char* history, std::uint64_t offset, std::uint64_t keys = 1) {
