@@ -72,6 +72,7 @@ void Engine::apply(WorldTime now, const core::EngineAction& action) {
                  [](const core::AdoptSlots&) {},
                  [&](const core::KnowHistory& known) {
                    if (known.history != known_.history || known.shard != known_.shard) known_ = known;
+                   marked_term_ = known.reign;
                    newer_ = true;
                  },
                  [&](const core::FeedReplicas&) {
@@ -92,6 +93,7 @@ EngineImage Engine::image() const {
   const auto of = known_.history == history_ ? std::optional(known_.shard) : std::nullopt;
   if (persistence_ == Persistence::dump) return {history_, offset_, of, data_, version_at(offset_)};
   auto version = version_at(written_);
+  if (of && version.history == history_) version.term = std::max(version.term, marked_term_);
   version.final |= role_ == EngineRole::primary && version.history == history_;
   return {"", 0, of, data_, version};
 }

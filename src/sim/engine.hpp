@@ -134,6 +134,8 @@ class Engine {
   bool is_over_maxmemory_ = false;
   std::optional<ShardId> loaded_of_;
   core::KnowHistory known_;
+  // A history keeps its first term, but the marks of an append-only file get the latest one.
+  std::uint64_t marked_term_ = 0;
   bool newer_ = false;  // Core has said whose data this is, in this life
   DataSet data_;
   std::unique_ptr<core::SlotKeyCounts> counts_ = std::make_unique<core::SlotKeyCounts>();

@@ -9,7 +9,7 @@ import pytest
 WORLDS = {
     "plain": [], "forming": ["--forming"], "two_losses": ["--losses", 2], "confirmed": ["--confirmed"],
     "append_only": ["--append-only", "--confirmed"], "set": ["--set"], "cutover": ["--cutover"], "shared": ["--shared"],
-    "regions": ["--regions"],
+    "regions": ["--regions"], "cutover_append_only": ["--cutover", "--append-only"],
 }  # fmt: skip
 
 FRESH = int(os.environ.get("VSWIM_SEED") or random.randrange(10**4, 10**9))
@@ -23,7 +23,7 @@ def test_no_invariant_breaks(simulate, first, count, world):
     output = simulate("shard", "--seeds", f"{first}-{first + count - 1}", "--minutes", 2, *WORLDS[world])
     report = json.loads(output.splitlines()[-1])
     assert report["seeds"] == count
-    if world == "cutover":
+    if world.startswith("cutover"):
         assert report["coverage"]["cutovers"] > count / 2
     elif world not in ("forming", "regions"):
         assert report["coverage"]["losses_after_ok"] > 0 and report["coverage"]["remedies"] > 0

@@ -25,7 +25,8 @@ std::uint64_t term_of_data(const LocalNode& local) {
 std::uint64_t term_of_history(const LocalNode& local, const std::string& history) {
   const auto& told = local.engine.told;
   const bool is_replica_of_follower = local.is_replica_role() && !local.log.slots().owns_any();
-  return is_replica_of_follower && told && told->history == history ? told->reign : term_of_data(local);
+  const bool keeps_term = is_replica_of_follower && told && told->history == history;
+  return keeps_term && VSWIM_RULE(cutover_replica_term) ? told->reign : term_of_data(local);
 }
 
 }  // namespace

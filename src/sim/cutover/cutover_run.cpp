@@ -20,7 +20,10 @@ class CutoverRun {
         shards_(rng_.below(4)),
         machines_(std::max<std::size_t>(shards_, 1) + rng_.below(shards_ + 3)),
         tracer_(tracer),
-        cluster_({.seed = rng_.next(), .clock_error_ppm = settings.clock_error_ppm, .slots = shards_ > 0},
+        cluster_({.seed = rng_.next(),
+                  .clock_error_ppm = settings.clock_error_ppm,
+                  .persistence = settings.persistence,
+                  .slots = shards_ > 0},
                  std::move(tracer)),
         source_(cluster_, shards_, Rng(rng_.next())),
         clients_(cluster_, source_) {
@@ -48,6 +51,8 @@ class CutoverRun {
   };
 
   Ending draw_ending() {
+    if (cluster_.settings().persistence == Persistence::append_only && rng_.chance(400'000))
+      return {"restarted", &CutoverRun::take_over_from_restarted_source};
     const auto lot = rng_.below(10);
     if (lot < 4) return {"orderly", &CutoverRun::take_over_in_order};
     if (lot < 7) return {"forced", &CutoverRun::take_over_by_force};
@@ -159,6 +164,12 @@ class CutoverRun {
       cluster_.call(index, {"FOLLOW", "RESYNC"});
   }
 
+  // A follower that has loaded an append-only file cannot tell whether the source has lost data meanwhile.
+  void vouch_for_source() {
+    if (ask({}).find("of its append-only file") == std::string::npos) return;
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) cluster_.call(index, {"FOLLOW", "RESYNC"});
+  }
+
   // The operator stops the native replicas, and waits until every server has its place.
   bool become_ready() {
     tell("repairs everything");
@@ -171,6 +182,7 @@ class CutoverRun {
     };
     return expect("the standby becomes ready", [&] {
       for (NodeIndex index = 0; index < cluster_.size(); ++index) vouch_for_unknown_successor(index);
+      if (cluster_.settings().persistence == Persistence::append_only) vouch_for_source();
       for (NodeIndex index = 0; index < cluster_.size(); ++index) {
         if (!is_placed(index)) return false;
       }
@@ -220,6 +232,36 @@ class CutoverRun {
     source_.stop(old);
     source_.start(old);
     cluster_.run_for(seconds(5));
+  }
+
+  // The offsets of the source begin anew, and the followers sync with it. Their replicas may still have old files, with higher
+  // offsets, when all servers restart after the takeover.
+  void take_over_from_restarted_source() {
+    cluster_.run_for(time_to_settle);
+    tell("restarts the source from its append-only files");
+    for (auto& server : source_.servers()) {
+      if (server.engine) source_.restart_from_append_only_file(server);
+    }
+    run_up_to(8'000);
+    if (!expect("the takeover completes",
+                [&] { return serves_everything() || (ask({"TAKEOVER"}) == "+OK" && serves_everything()); }))
+      return;
+    ++cluster_.oracle().coverage.cutovers;
+    while (!followers_have_rewritten()) cluster_.run_for(Engine::tick_interval);
+    tell("restarts all servers");
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) cluster_.crash(index);
+    repair_standby();
+    if (expect("the cluster serves again", [&] { return serves_everything(); }))
+      clients_.expect(clients_.acknowledged());
+  }
+
+  // Until then, their append-only files hold what they had before their full sync.
+  bool followers_have_rewritten() {
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      const auto& engine = cluster_.node(index).engine();
+      if (cluster_.serves(index) && engine.image().data != engine.data()) return false;
+    }
+    return true;
   }
 
   // The reply may name a replica that has to replace its follower first.
@@ -387,8 +429,12 @@ class CutoverRun {
     return values;
   }
 
+  // The followers may notice the restart of the source only while a cutover is under way.
   void take_over_from_outdated_source(const CutoverClients::Values& written_once) {
-    cluster_.run_for(time_to_settle);
+    const WorldTime settled_at = cluster_.now() + time_to_settle;
+    for (const bool is_hurried = rng_.chance(300'000); cluster_.now() < settled_at; run_up_to(100)) {
+      if (is_hurried) ask({"TAKEOVER"});
+    }
     restart_some_members();
     cluster_.run_for(time_to_settle);
     for (auto& server : source_.servers()) source_.stop(server);

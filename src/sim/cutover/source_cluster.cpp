@@ -85,6 +85,13 @@ void SourceCluster::start(Server& server) {
   server.engine->apply(world_->now(), core::Follow{{}, primary.host, primary.port});
 }
 
+void SourceCluster::restart_from_append_only_file(Server& server) {
+  stop(server);
+  server.dump->history = rng_.id<NodeId>().hex();
+  server.dump->offset = 0;
+  start(server);
+}
+
 void SourceCluster::fail_over(std::size_t shard, bool may_lose_writes) {
   auto& old = primary_of(shard);
   auto& next = partner_of(old);

@@ -52,6 +52,7 @@ class SourceCluster {
 
   void stop(Server& server);
   void start(Server& server);  // with all the data that it had, and with its old configuration
+  void restart_from_append_only_file(Server& server);  // It keeps its data, and counts its offset from 0.
   // The replica takes over if it has everything, or if `may_lose_writes` is set.
   void fail_over(std::size_t shard, bool may_lose_writes);
   bool has_failed_over() const { return has_failed_over_; }
