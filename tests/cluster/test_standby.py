@@ -9,6 +9,7 @@ import pytest
 
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
+from resp import SLOTS
 from test_follow import ON_DISK, command_takeover, follow, follows, list_of, restart_with_module, syncs, wait_ready
 from test_metrics import Metrics, name_of
 from test_newest_copy import shut_down
@@ -66,6 +67,22 @@ def writable_halves(cluster):
 def promote_by_force(standby):
     reply = command_takeover(standby[0], "FORCE")
     check(reply.startswith("OK, but writes to slots"), reply)
+
+
+def promote_after_reshard(standby):
+    """Each follower records a move by itself. If only the old owner's did, no record names the moved slots that have no keys.
+
+    This follows the advice for that case, and returns the slots that it has assigned.
+    """
+    reply = command_takeover(standby[0], "FORCE")
+    if reply.startswith("OK, but writes to slots"):
+        return []
+    check(reply.startswith("ERR only some slots are served") and "CLUSTER ADDSLOTSRANGE" in reply, reply)
+    unassigned = sorted(set(range(SLOTS)).difference(*(node.slots() for node in standby[0].nodes().values())))
+    equal([slot for slot in unassigned if slot > 4000], [], "unassigned slots that have not moved")
+    standby[0].call("CLUSTER", "ADDSLOTS", *unassigned)
+    standby.wait_ok()
+    return unassigned
 
 
 def test_servers_that_start_together_follow_one_shard_each():
@@ -137,7 +154,32 @@ def test_a_forced_promotion_right_after_a_reshard_serves_every_key(restarts):
         standby.start()
         wait_until(lambda: len(follow(standby[0])["shards"]) == 2, "both servers know again what they have followed")
     wait_until(lambda: "both take writes" in str(follow(standby[0])["notes"]), "SWIM.FOLLOW warns of a forced promotion")
-    promote_by_force(standby)
+    promote_after_reshard(standby)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+
+
+def test_moved_slots_without_keys_can_be_assigned_if_only_their_old_follower_has_recorded_the_move():
+    source = source_cluster(2)
+    standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source), "masterauth": "secret"})
+    for number, server in enumerate(standby):
+        server.config["masteruser"] = f"follower{number}"
+        for primary in source:
+            primary.call("ACL", "SETUSER", f"follower{number}", "on", ">secret", "~*", "&*", "+@all")
+    wait_until_in_step(standby.start())
+    giver, taker = sorted(standby, key=lambda server: follows(server, source[1]))
+    for primary in source:
+        primary.call("ACL", "SETUSER", taker.config["masteruser"], "-cluster")  # It no longer learns who has which slots.
+    move_slots(*source)
+    wait_until(lambda: sum(server.call("DBSIZE") for server in source) == KEYS, "the old owner has deleted its keys")
+    wait_until(lambda: key_counts(standby) == key_counts(source), "the standby has the move")
+    wait_until(lambda: "4001-8191" in str(follow(giver)["shards"]), "the follower of the old owner knows of the move")
+    giver.runs_longer_than(1, "it has recorded the move")
+    source.kill()
+    for server in standby:
+        shut_down(server)
+    standby.start()
+    wait_until(lambda: len(follow(standby[0])["shards"]) == 2, "both servers know again what they have followed")
+    check(promote_after_reshard(standby), "some slots had to be assigned")
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
 
 
