@@ -12,20 +12,26 @@ constexpr Duration repeat_interval = seconds(1);  // of an order that the engine
 
 const Follow* followed(const LocalNode& local) { return std::get_if<Follow>(&local.engine.last_role); }
 
+// The terms of a shard that this server has left mean nothing in its new one.
+const KnowHistory* told_in_this_shard(const LocalNode& local) {
+  const auto& told = local.engine.told;
+  return told && told->shard == local.shard() ? &*told : nullptr;
+}
+
 // The link to a primary may still be up when the log names the next one.
 std::uint64_t term_of_data(const LocalNode& local) {
   const auto& named = local.log.primaryship();
   if (local.is_named() || (named && followed(local) != nullptr && followed(local)->primary == named->node))
     return named->revision.minor;
-  return local.engine.told ? local.engine.told->reign : 0;
+  return told_in_this_shard(local) != nullptr ? told_in_this_shard(local)->reign : 0;
 }
 
 // A follower, whose shard has no slots yet, begins a new term for the history that its next full sync brings. Its replicas are still
 // connected then, and their old history must stay in the old term.
 std::uint64_t term_of_history(const LocalNode& local, const std::string& history) {
-  const auto& told = local.engine.told;
+  const auto* told = told_in_this_shard(local);
   const bool is_replica_of_follower = local.is_replica_role() && !local.log.slots().owns_any();
-  const bool keeps_term = is_replica_of_follower && told && told->history == history;
+  const bool keeps_term = is_replica_of_follower && told != nullptr && told->history == history;
   return keeps_term && VSWIM_RULE(cutover_replica_term) ? told->reign : term_of_data(local);
 }
 
@@ -117,8 +123,8 @@ std::optional<KnowHistory> Role::source_of_sync() const {
 }
 
 bool Role::may_feed(Instant now, const ServerAddress& server) const {
-  return may_overwrite(local_, now, uses_.cutover.following.primary_to_follow().has_value(),
-                       uses_.changes.restart.would_wipe(server)) &&
+  const bool follows_source = engine_.is_replica && uses_.cutover.following.primary_to_follow().has_value();
+  return may_overwrite(local_, now, follows_source, uses_.changes.restart.would_wipe(server)) &&
          !uses_.changes.policy.withholds_data_from(server);
 }
 
