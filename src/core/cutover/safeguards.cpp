@@ -6,8 +6,15 @@ namespace vswim::core::cutover {
 
 namespace {
 
+const CutoverRecord* open_cutover(const LocalNode& local) {
+  const auto* record = cutover_record(local);
+  return record != nullptr && !record->is_complete ? record : nullptr;
+}
+
+// The log says so from the moment that it has the slots, which may be before the cutover is complete.
 bool has_served(const LocalNode& local) {
-  return source_record(local) != nullptr && source_record(local)->has_served;
+  return source_record(local) != nullptr && source_record(local)->has_served &&
+         open_cutover(local) == nullptr;
 }
 
 }  // namespace
@@ -22,8 +29,14 @@ const source::Shard* Safeguards::former_owner() const {
   return owner && owner->asked_at > s_.linked_at ? &owner->shard : nullptr;
 }
 
+// A cutover stays with the primary at which it began.
 const source::Shard* Safeguards::source_shard() const {
-  return former_owner() != nullptr ? former_owner() : following_.followed_shard();
+  const auto* cutover = open_cutover(local_);
+  if (cutover == nullptr) return following_.followed_shard();
+  if (former_owner() != nullptr || following_.topology() == nullptr) return former_owner();
+  const auto& shards = following_.topology()->shards;
+  const auto found = std::ranges::find(shards, cutover->source.primary, &source::Shard::primary);
+  return found == shards.end() ? nullptr : &*found;
 }
 
 // An append-only file has no replication history to compare. But a source that was running at its last write has not restarted.
@@ -74,7 +87,7 @@ bool Safeguards::would_lose_data(const source::Shard& shard) const {
 bool Safeguards::source_is_sound() {
   following_.read_again_after(s_.linked_at);
   const auto* shard = source_shard();
-  if (shard == nullptr || !shard->answers || shard->primary != following_.primary_to_follow()) return false;
+  if (shard == nullptr || !shard->answers) return false;
   if (shard != former_owner() && following_.topology()->read_at <= s_.linked_at) return false;
   const auto refusal = why_source_is_refused();
   if (!refusal.empty() && std::exchange(s_.refused_history, shard->history) != shard->history)

@@ -157,6 +157,9 @@ void Takeover::write_to_log(ShardCutover::Write what) {
     SourceRecord remaining{.has_served = true};
     // A new log does not know the generation of the source, and a guess could be too low.
     if (source_record(local_) != nullptr) remaining.generation = generation(local_) + 1;
+    // If the cutover is interrupted, the follower has to recognize its source again.
+    if (source_record(local_) != nullptr && !record.is_complete)
+      remaining.run_id = source_record(local_)->run_id;
     if (machine_.leaves_source_unfenced()) {
       remaining.followed = record.source;
       remaining.servers = uses_.following.demoted_to();

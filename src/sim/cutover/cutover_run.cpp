@@ -281,6 +281,20 @@ class CutoverRun {
     return reply;
   }
 
+  // A server that restarts right after its first sync may still have the append-only file that it had before the migration.
+  bool discard_copy_of_unknown_age(const std::string& reply) {
+    if (cluster_.settings().persistence != Persistence::append_only) return false;
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (reply.find("changed: " + cluster_.node(index).config().bus.ip_text() + ":") == std::string::npos ||
+          reply.find("not known which copy is newer") == std::string::npos)
+        continue;
+      cluster_.crash(index);
+      cluster_.run_for(time_to_settle);
+      return true;
+    }
+    return false;
+  }
+
   void take_over_by_force() {
     tell("starts the native replicas");
     for (auto& server : source_.servers()) source_.start(server);
@@ -309,9 +323,13 @@ class CutoverRun {
     cluster_.run_for(seconds(1));
     restart_some_members();
     cluster_.run_for(time_to_settle);
-    const auto newest = clients_.newest_at_followers();
+    auto newest = clients_.newest_at_followers();
     clients_.allow_two_writers(true);
-    const auto reply = force_takeover();
+    auto reply = force_takeover();
+    while (discard_copy_of_unknown_age(reply)) {
+      newest = clients_.newest_at_followers();
+      reply = force_takeover();
+    }
     if (!reply.starts_with("+OK, but writes") &&
         reply.find("no server that can take over has a copy") == std::string::npos)
       cluster_.oracle().violations.add("liveness", "all", cluster_.now(),
