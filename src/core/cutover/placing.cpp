@@ -229,8 +229,9 @@ void Placing::step(bool has_new_topology) {
   const auto followers = groups();
   if (following_.topology() != nullptr && !settings_.arbiter) choose_shard(followers);
   if (!machine_.is_idle()) return;
-  // A replica loses its lease if its follower and it have ended up in different clusters.
-  const bool is_stranded = !local_.leased() && local_.is_replica_role() && !local_.cluster_has_slots();
+  // A replica loses its lease if its follower and it have ended up in different clusters. If it has restarted since, it does not
+  // even know its role.
+  const bool is_stranded = !local_.leased() && !local_.is_named() && !local_.cluster_has_slots();
   const bool may_meet = (following_.is_follower() || settings_.arbiter || is_stranded) &&
                         (local_.alone() || !following_.is_complete());
   if (auto others = may_meet ? servers_to_meet() : std::vector<Address>{}; !others.empty()) {
