@@ -260,6 +260,8 @@ void Node::apply(const core::EngineAction& action) {
                               engine_->counts().keys[slot]);
     }
   }
+  if (const auto* known = std::get_if<core::KnowHistory>(&action))
+    around_.oracle->on_term_told(around_.scheduler->now(), config_.index, known->shard, known->reign);
   if (std::holds_alternative<core::FlushAll>(action)) around_.oracle->on_emptied(config_.index);
   engine_->apply(around_.scheduler->now(), action);
 }

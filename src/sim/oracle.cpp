@@ -323,6 +323,10 @@ void Oracle::on_published(WorldTime now, NodeIndex node, const contract::Write& 
   checkers_->kept_slots.on_published(now, node, write, before, routing);
 }
 
+void Oracle::on_term_told(WorldTime now, NodeIndex node, const ShardId& shard, std::uint64_t term) {
+  checkers_->sync_sources.on_term_told(now, node, shard, term);
+}
+
 void Oracle::on_sync_given(WorldTime now, const CoreSeen& source, NodeIndex to) {
   checkers_->sync_sources.on_sync_given(now, source, to);
   if (to >= cores_.size()) return;  // it follows from outside

@@ -65,6 +65,7 @@ class Oracle {
   // Core writes a register of global gossip, which it knows as `before`.
   void on_published(WorldTime now, NodeIndex node, const contract::Write& write,
                     const std::optional<std::string>& before, const core::RoutingTable& routing);
+  void on_term_told(WorldTime now, NodeIndex node, const ShardId& shard, std::uint64_t term);
   void on_sync_given(WorldTime now, const CoreSeen& source, NodeIndex to);
   void on_adopt(WorldTime now, NodeIndex node, const std::vector<core::Slot>& slots, const DataSet& data,
                 const std::vector<SourceSeen>& sources);

@@ -15,7 +15,7 @@ const Follow* followed(const LocalNode& local) { return std::get_if<Follow>(&loc
 // The terms of a shard that this server has left mean nothing in its new one.
 const KnowHistory* told_in_this_shard(const LocalNode& local) {
   const auto& told = local.engine.told;
-  return told && told->shard == local.shard() ? &*told : nullptr;
+  return told && (told->shard == local.shard() || !VSWIM_RULE(cutover_term_of_shard)) ? &*told : nullptr;
 }
 
 // The link to a primary may still be up when the log names the next one.

@@ -43,7 +43,8 @@ constexpr Invariant invariants[] = {
      "no key of a lost slot goes before another shard holds the slot; what moves arrives whole; none is left",
      "dropped_slots, moved_slots, recovery.cpp"},
     {"I22",
-     "only the leased primary gives syncs; none resumes with less over a replica that ran on with more",
+     "only the leased primary gives syncs; none resumes with less over a replica that ran on with more; "
+     "a copy has a term of its own shard",
      "sync_sources, restarted_primaries"},
     {"I23", "a planned failover loses no acknowledged write", "planned_handovers"},
     {"I24", "a cluster that forms itself deals its slots out once", "one_dealer, self_forming.cpp"},

@@ -66,6 +66,14 @@ class SyncSources {
   SyncSources(Violations& violations, const Primaryships& primaryships)
       : violations_(&violations), primaryships_(&primaryships) {}
 
+  // A term from another shard's log could make an old copy pass for the newest one.
+  void on_term_told(WorldTime now, NodeIndex node, const ShardId& shard, std::uint64_t term) {
+    if (term > primaryships_->newest(shard))
+      violations_->add(
+          "I22", node_name(node), now,
+          "dates its copy with term " + std::to_string(term) + ", which its shard has not reached");
+  }
+
   // `source` as it is at this very moment.
   void on_sync_given(WorldTime now, const CoreSeen& source, NodeIndex to) {
     if (!source.serves(now)) {
