@@ -135,13 +135,21 @@ void Election::decide(Instant since) {
     ++s_.turns;
     s_.phase = Waiting{clock_.in(turn_per_rank * rank)};
   } else if (another_has_confirmed(since) || another_region_has_more() || another_has_missed_less(since) ||
-             !uses_.proposer.propose(self.node, [this](const auto& done) { on_proposed(done); })) {
+             !propose()) {
     s_.phase = Waiting{clock_.in(retry_delay)};
   } else {
     out_.notice("failover: starting an election for this shard with replication offset " +
                 std::to_string(self.offset));
     s_.phase = Proposing{};
   }
+}
+
+// A file without keys may be older than the data of the lost primary, which then takes over again if it returns in time.
+bool Election::propose() {
+  const bool is_empty = copy_.is_as_loaded() && engine_.keys == 0 && VSWIM_RULE(elected_empty);
+  return uses_.proposer.propose(
+      local_.self(), [this](const auto& done) { on_proposed(done); },
+      is_empty ? uses_.restart.emptiness_record(true) : contract::Batch{});
 }
 
 void Election::on_proposed(const contract::Completed& done) {

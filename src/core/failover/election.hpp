@@ -48,6 +48,7 @@ class Election : Component {
   bool another_region_has_more();
   bool another_has_missed_less(Instant since) const;
   void decide(Instant since);
+  bool propose();
   void on_proposed(const contract::Completed& done);
 
   Uses uses_;

@@ -47,13 +47,13 @@ bool Restart::propose_self(contract::Batch more) {
   return proposer_.propose(local_.self(), then, std::move(more));
 }
 
-// Names this node again, and records in the same entry whether the shard goes on without data.
-bool Restart::renew(bool is_empty) {
-  if (!may_propose()) return false;
-  if (is_empty == log_.went_on_empty().has_value()) return propose_self();
+contract::Batch Restart::emptiness_record(bool is_empty) const {
+  if (is_empty == log_.went_on_empty().has_value()) return {};
   const auto text = copy_.version().known() ? version_text(copy_.version()) : "unknown";
-  return propose_self({local_.log_write(empty_key, is_empty ? std::optional(text) : std::nullopt)});
+  return {local_.log_write(empty_key, is_empty ? std::optional(text) : std::nullopt)};
 }
+
+bool Restart::renew(bool is_empty) { return may_propose() && propose_self(emptiness_record(is_empty)); }
 
 // The new term keeps a replica from taking over that was asked long ago and has been frozen since.
 void Restart::resume(Asking& asking, const char* reason) {

@@ -22,6 +22,8 @@ class Restart : Component {
   void on_elected();
   // Proposes this node, if nobody was the primary or it is the one already. `more` is written in the same entry.
   bool propose_self(contract::Batch more = {});
+  // Records whether the shard goes on without data, in the entry that names its primary. It is empty if the log already says so.
+  contract::Batch emptiness_record(bool is_empty) const;
   static constexpr Duration retry_delay = milliseconds(200);
   void delay_proposals(Duration delay) { propose_at_ = now_ + delay; }
   bool may_propose() const { return clock_.due(propose_at_); }
