@@ -52,7 +52,10 @@ std::string shortfall_text(const Successors& successors, const Reports& reports)
   if (std::ranges::any_of(reports, has_unplaced_keys))
     return text + "Some servers have keys that they have not copied from this source. To serve those, " +
            how_to_serve_unplaced_keys;
-  return text + "Start their follower and repeat this command, or go on without their data: " +
+  return text +
+         "Start their follower and repeat this command. If a server with a copy is missing from CLUSTER "
+         "NODES, "
+         "run the command there. Or go on without their data: " +
          (successors.without_copy.all() ? "remove swim.follow, restart the servers and create a new cluster"
                                         : "assign them with CLUSTER ADDSLOTSRANGE");
 }
@@ -98,12 +101,22 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
   if (const auto obstacle = force_ ? "" : in.find_obstacle(phase.reports); !obstacle.empty())
     return Outcome{"ERR not ready, nothing has changed: " + obstacle, {}};
   const bool may_search = force_ && in.now < began_at_ + search_timeout;
-  if (may_search && in.awaits_topology) return Waiting{in.now + poll_interval};
+  const auto starting = std::ranges::find_if(in.members, [&](const NodeId& node) {
+    return phase.reports.contains(node) ? phase.reports.at(node).is_starting : in.loading.contains(node);
+  });
+  const bool awaits_copy = force_ && starting != in.members.end();
+  if (may_search && (in.awaits_topology || awaits_copy)) return Waiting{in.now + poll_interval};
+  if (awaits_copy)
+    return Outcome{
+        "ERR nothing has changed: " + in.name_of(*starting) +
+            " is still starting, and may have the newest copy. Repeat this command when it has loaded its "
+            "files, or stop that server",
+        {}};
   const auto* native = force_ ? native_server_with_newer_copy(in.unfollowed_servers, phase.reports) : nullptr;
   if (native != nullptr) return Outcome{native_copy_text(*native), {}};
   if (const auto newer = replica_with_newer_copy(phase.reports))
     return Outcome{"ERR nothing has changed: " + in.name_of(*newer) +
-                       " has a newer copy than the follower of its shard. Run CLUSTER FAILOVER TAKEOVER "
+                       " has a newer copy than the follower of its slots. Run CLUSTER FAILOVER TAKEOVER "
                        "there. If that is refused, stop that server, and restart the follower with its dump, "
                        "or go on with the older copy. Then repeat this command",
                    {}};

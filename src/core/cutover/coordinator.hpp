@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <variant>
@@ -34,6 +35,7 @@ class Coordinator {
     std::function<std::string(const NodeId&)> name_of = &NodeId::hex;
     std::vector<source::NativeServer> unfollowed_servers{};
     bool awaits_topology = false;  // The source has not been read since this cutover began.
+    std::set<NodeId> loading{};    // Gossip says so. These members may be too busy to report.
   };
   struct Output {
     std::vector<std::pair<NodeId, Request>> requests;

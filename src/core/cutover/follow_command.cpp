@@ -197,6 +197,9 @@ bool FollowCommand::step_coordinator() {
        uses_.following.topology() != nullptr && i < uses_.following.topology()->shards.size(); ++i)
     input.source_shards.push_back(
         {uses_.following.topology()->shards[i].primary, uses_.following.topology()->shards[i].slots});
+  for (const auto& node : input.members) {
+    if (local_.says(node, &NodeInfo::loads_files)) input.loading.insert(node);
+  }
   add_native_servers(input);
   const auto out = coordinator->step(input);
   if (const auto* outcome = coordinator->outcome())
@@ -224,7 +227,8 @@ void FollowCommand::run(const Invocation& call) {
     return refuse(local_.leased()
                       ? "ERR swim.follow names no other cluster"
                       : "ERR swim.follow names no other cluster, and a demotion is not known until this "
-                        "shard has a majority. If that is lost, set swim.follow and restart this server");
+                        "shard has a majority: try again in a few seconds. If the majority is lost, set "
+                        "swim.follow and restart this server");
   if (uses_.following.was_ended())
     return refuse("ERR this server has stopped following, because of SWIM.FOLLOW END");
   if (is("end")) return out_.reply(call.ticket, end_command());

@@ -90,7 +90,8 @@ std::string fields_of(const Report& report) {
          " copy=" + std::to_string(static_cast<int>(report.copy)) +
          " count=" + std::to_string(report.key_count) +
          (report.follower ? " follower=" + report.follower->hex() : "") +
-         (report.is_demoted ? " demoted=1" : "");
+         (report.is_demoted ? " demoted=1" : "") + (report.is_starting ? " starting=1" : "") +
+         (report.version_in_shard.known() ? " dated=" + version_text(report.version_in_shard) : "");
 }
 
 std::optional<Message> decode_report(Words words, std::string_view fields) {
@@ -116,6 +117,8 @@ std::optional<Message> decode_report(Words words, std::string_view fields) {
   report.key_count = parse_number(field_of(fields, "count"), largest_value).value_or(0);
   report.follower = NodeId::parse(field_of(fields, "follower"));
   report.is_demoted = field_of(fields, "demoted") == "1";
+  report.is_starting = field_of(fields, "starting") == "1";
+  report.version_in_shard = parse_version(field_of(fields, "dated")).value_or(DataVersion{});
   return report;
 }
 

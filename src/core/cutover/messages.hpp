@@ -59,8 +59,10 @@ struct Report {
   SlotSet slots{}, with_keys{};  // of the followed shard, and of the copy; only in a forced cutover
   CopyKind copy = CopyKind::ordinary;
   std::uint64_t key_count = 0;
-  std::optional<NodeId> follower{};  // A replica names the follower of its shard.
+  std::optional<NodeId> follower{};  // A replica names the follower of its shard, or nil if it knows none.
   bool is_demoted = false;           // It follows the servers that the request names.
+  bool is_starting = false;          // It cannot describe its copy yet.
+  DataVersion version_in_shard{};    // It has a term, which only the members of one shard can compare.
 };
 
 using Message = std::variant<Request, Report>;

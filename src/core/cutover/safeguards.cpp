@@ -187,6 +187,8 @@ bool Safeguards::may_connect_to_source() {
   }
   if (engine_.link_up || engine_.sync_in_progress) return true;
   if (!machine_.is_idle() && !VSWIM_RULE(cutover_examines_source)) return true;
+  // A replica may have more than this server has loaded, and would get the source's data from it before it could take over.
+  if (!restart_.may_serve() && VSWIM_RULE(cutover_asks_replicas)) return false;
   if (!(engine_.keys == 0 || accepts_any_source() || source_is_sound()) || sends_unloadable_dump() ||
       following_.has_to_choose_primary())
     return false;

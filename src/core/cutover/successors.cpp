@@ -87,7 +87,7 @@ void add_unplaced_copies(const Reports& reports, const std::vector<FollowedShard
     Entry best = nullptr;
     for (const auto& entry : reports) {
       const auto& report = entry.second;
-      const bool fits = primary_of(report, reports).empty() && report.with_keys.any() &&
+      const bool fits = primary_of(report, reports).empty() && !report.follower && report.with_keys.any() &&
                         (report.with_keys & ~shard.slots).none();
       if (fits && (best == nullptr || ranks_before(&entry, best))) best = &entry;
     }
@@ -122,15 +122,36 @@ Entry unranked_member_with_other_writes(const Reports::value_type& chosen, const
 // A primary that has answered a moment ago will say which slots it has.
 bool is_in_touch(const Report& report) { return report.is_linked && report.lag && *report.lag < seconds(1); }
 
+bool is_ahead_of_its_follower(const Report& replica, const Report& follower) {
+  if (follower.is_linked || follower.reached != Stage::none) return false;
+  return follower.copy == CopyKind::none || supersedes(replica.version, follower.version) ||
+         (supersedes(replica.version_in_shard, follower.version_in_shard) &&
+          VSWIM_RULE(cutover_compares_terms));
+}
+
+// A follower that has lost its disk returns in a new shard, and may copy a source that has lost its data too. A set reports no
+// slots of its keys.
+bool is_ahead_of_other_followers(const Report& replica, const Reports& reports) {
+  bool has_rival = false;
+  for (const auto& [node, other] : reports) {
+    if ((replica.with_keys.any() ? other.slots & replica.with_keys : other.slots).none()) continue;
+    const bool has_less = other.key_count * 2 < replica.key_count ||
+                          (!other.is_linked && supersedes(replica.version, other.version));
+    if (!has_less || other.reached != Stage::none) return false;
+    has_rival = true;
+  }
+  return has_rival;
+}
+
 }  // namespace
 
 std::optional<NodeId> replica_with_newer_copy(const Reports& reports) {
   for (const auto& [node, replica] : reports) {
-    const auto found = replica.follower ? reports.find(*replica.follower) : reports.end();
-    if (found == reports.end() || replica.key_count == 0) continue;
-    const auto& follower = found->second;
-    if (follower.is_linked || follower.reached != Stage::none) continue;
-    if (follower.copy == CopyKind::none || supersedes(replica.version, follower.version)) return node;
+    if (!replica.follower || replica.key_count == 0) continue;
+    const auto follower = reports.find(*replica.follower);
+    if (follower == reports.end() ? is_ahead_of_other_followers(replica, reports)
+                                  : is_ahead_of_its_follower(replica, follower->second))
+      return node;
   }
   return std::nullopt;
 }

@@ -25,7 +25,8 @@ struct Successors {
   std::optional<Doubt> doubt{};
 };
 
-// Finds a replica whose follower has restarted with less than it, or has been emptied by a full sync that failed.
+// Finds a replica whose follower has restarted with less than it, has been emptied by a full sync that failed, or has been
+// replaced by a server with less.
 std::optional<NodeId> replica_with_newer_copy(const Reports& reports);
 // Finds the most advanced of the source's own servers that may have writes which no member has. It is null if there is none.
 const source::NativeServer* native_server_with_newer_copy(const std::vector<source::NativeServer>& servers,

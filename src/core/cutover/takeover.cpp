@@ -19,6 +19,15 @@ DataVersion position_of_copy(const LocalNode& local) {
                                          : source::stream_position(engine.history, engine.offset);
 }
 
+// A server without a majority never sees its shard's log.
+bool is_starting(const LocalNode& local) {
+  constexpr Duration time_to_see_log = seconds(2);
+  const auto& engine = local.engine.report;
+  return !local.engine.is_known() ||
+         (engine.loading && !engine.sync_in_progress && local.copy.is_as_loaded()) ||
+         (!local.log.primaryship() && local.clock.now < local.started + time_to_see_log);
+}
+
 // The old primary may have been restarted with the module, and have joined this cluster.
 bool is_from_member(const LocalNode& local, const ServerResponse& response) {
   return std::ranges::any_of(response.replies, [&](const Reply& reply) {
@@ -105,8 +114,11 @@ Report Takeover::own_report(std::uint64_t id, bool with_slots) const {
     report.error = "the shard of " + local_.name_of(local_.self()) +
                    " has no majority. If that lasts, start its other servers, or run CLUSTER FAILOVER "
                    "TAKEOVER at this one";
-  if (local_.is_replica_role() && !uses_.following.shard_has_had_slots()) {
-    report.follower = log_.primaryship()->node;
+  report.version_in_shard = copy_.version();
+  report.is_starting = is_starting(local_);
+  if (!local_.is_named() && !uses_.following.shard_has_had_slots()) {
+    if (with_slots) report.with_keys = with_keys(local_, SlotSet().set());
+    report.follower = log_.primaryship() ? log_.primaryship()->node : NodeId{};
     report.version = position_of_copy(local_);
     report.key_count = engine_.keys;
   }
@@ -166,6 +178,10 @@ void Takeover::write_to_log(ShardCutover::Write what) {
       remaining.unfenced = uses_.following.servers_of_source();
     }
     batch.push_back(local_.log_write(SourceRecord::key, record_text(remaining)));
+    // A replica that lacks writes of the source must not take over, just as if it had missed those of a primary.
+    if (const auto last = copy_.last_write();
+        last.known() && last.term != 0 && VSWIM_RULE(cutover_records_version))
+      batch.push_back(local_.log_write(served_key, version_text(last)));
   }
   if (what == Write::erase_record && cutover_record(local_) == nullptr) {
     clock_.wake_at(now_);

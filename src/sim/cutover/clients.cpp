@@ -21,6 +21,8 @@ std::string reported_lag(Node& node) {
 
 }  // namespace
 
+bool is_follower(Node& node) { return !reported_lag(node).empty(); }
+
 CutoverClients::CutoverClients(Cluster& cluster, SourceCluster& source)
     : cluster_(&cluster), source_(&source) {
   for (std::size_t i = 0; i < key_count; ++i) keys_.push_back("key" + std::to_string(i));
@@ -75,7 +77,7 @@ void CutoverClients::check_lags() {
 CutoverClients::Values CutoverClients::newest_at_followers() {
   Values newest;
   for (NodeIndex index = 0; index < cluster_->size(); ++index) {
-    if (reported_lag(cluster_->node(index)).empty()) continue;
+    if (!is_follower(cluster_->node(index))) continue;
     for (const auto& [key, value] : cluster_->node(index).engine().data())
       newest[key] = std::max<std::uint64_t>(newest[key], std::stoull(value));
   }

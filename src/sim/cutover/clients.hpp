@@ -11,6 +11,8 @@
 
 namespace vswim::sim {
 
+bool is_follower(Node& node);  // of a primary of the source
+
 class CutoverClients {
  public:
   using Values = std::map<std::string, std::uint64_t>;  // Each write has a higher value than all before it.

@@ -51,8 +51,10 @@ class CutoverRun {
   };
 
   Ending draw_ending() {
-    if (cluster_.settings().persistence == Persistence::append_only && rng_.chance(400'000))
-      return {"restarted", &CutoverRun::take_over_from_restarted_source};
+    const auto file_lot = cluster_.settings().persistence == Persistence::append_only ? rng_.below(10) : 10;
+    if (file_lot < 2) return {"restarted", &CutoverRun::take_over_from_restarted_source};
+    if (file_lot < 5) return {"stale", &CutoverRun::take_over_with_stale_replicas};
+    if (file_lot == 5) return {"both emptied", &CutoverRun::take_over_from_replicas};
     const auto lot = rng_.below(10);
     if (lot < 4) return {"orderly", &CutoverRun::take_over_in_order};
     if (lot < 7) return {"forced", &CutoverRun::take_over_by_force};
@@ -234,14 +236,77 @@ class CutoverRun {
     cluster_.run_for(seconds(5));
   }
 
-  // The offsets of the source begin anew, and the followers sync with it. Their replicas may still have old files, with higher
-  // offsets, when all servers restart after the takeover.
-  void take_over_from_restarted_source() {
-    cluster_.run_for(time_to_settle);
+  void restart_source_from_append_only_files() {
     tell("restarts the source from its append-only files");
     for (auto& server : source_.servers()) {
       if (server.engine) source_.restart_from_append_only_file(server);
     }
+  }
+
+  std::vector<NodeIndex> followers() {
+    std::vector<NodeIndex> found;
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (is_follower(cluster_.node(index))) found.push_back(index);
+    }
+    return found;
+  }
+
+  std::optional<NodeIndex> replica_of(NodeIndex follower) {
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (index != follower && cluster_.shard_of(index) == cluster_.shard_of(follower)) return index;
+    }
+    return std::nullopt;
+  }
+
+  // A replica is down while the source begins a new history. It returns when its follower is down, before or after the takeover.
+  void take_over_with_stale_replicas() {
+    cluster_.run_for(time_to_settle);
+    const NodeIndex follower = followers().front();
+    const auto replica = replica_of(follower);
+    if (!replica) return take_over_in_order();
+    cluster_.crash(*replica);
+    rng_.chance(500'000) ? restart_source_cleanly() : restart_source_from_append_only_files();
+    cluster_.run_for(time_to_settle);
+    const auto written_once = write_new_keys();
+    const bool is_orderly = rng_.chance(500'000) && ask({"TAKEOVER"}) == "+OK";
+    for (auto& server : source_.servers()) source_.stop(server);
+    tell("stops the follower, and starts its replica");
+    cluster_.crash(follower);
+    cluster_.restart(*replica);
+    run_up_to(15'000);
+    repair_standby();
+    cluster_.run_for(time_to_settle);
+    if (!is_orderly) force_takeover();
+    if (!expect("the cluster serves", [&] { return serves_everything(); })) return;
+    ++cluster_.oracle().coverage.cutovers;
+    clients_.expect(written_once);
+  }
+
+  // The source and a follower restart without their data, so only the replicas of that follower have it.
+  void take_over_from_replicas() {
+    const auto written_once = write_new_keys();
+    const NodeIndex follower = followers().front();
+    if (!replica_of(follower)) return take_over_in_order();
+    tell("restarts the source and a follower without their data");
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) cluster_.crash(index);
+    for (auto& server : source_.servers()) {
+      source_.stop(server);
+      server.dump.reset();
+      if (server.announced.none()) continue;
+      source_.start(server);
+      server.serves_from = WorldTime::never();
+    }
+    cluster_.restart(follower, {.with_data = false, .loading = {}});
+    run_up_to(8'000);
+    repair_standby();
+    take_over_from_outdated_source(written_once);
+  }
+
+  // The offsets of the source begin anew, and the followers sync with it. Their replicas may still have old files, with higher
+  // offsets, when all servers restart after the takeover.
+  void take_over_from_restarted_source() {
+    cluster_.run_for(time_to_settle);
+    restart_source_from_append_only_files();
     run_up_to(8'000);
     if (!expect("the takeover completes",
                 [&] { return serves_everything() || (ask({"TAKEOVER"}) == "+OK" && serves_everything()); }))

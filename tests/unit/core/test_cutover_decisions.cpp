@@ -155,6 +155,34 @@ TEST_CASE("an append-only file without a version is discarded only for the copy 
   CHECK_FALSE(is_in_doubt(file, node('2')));
 }
 
+TEST_CASE("a replica is named if its term is later, or if the follower of its slots has much less") {
+  auto own_follower = follower("a:1", 900, "0-9", "1");
+  own_follower.key_count = 49;
+  own_follower.version_in_shard = {"history", 2, 900};
+  Report replica{
+      .id = 1, .version = source::stream_position("later", 5), .with_keys = slots("1"), .key_count = 100};
+  replica.follower = node('1');
+  const auto is_named = [&] {
+    return replica_with_newer_copy({{node('1'), own_follower}, {node('2'), passed_on(replica, true)}}) ==
+           node('2');
+  };
+  replica.version_in_shard = {"later", 1, 5};
+  CHECK_FALSE(is_named());
+  replica.version_in_shard.term = 3;
+  CHECK(is_named());
+
+  for (const auto& absent : {node('3'), NodeId{}}) {
+    replica.follower = absent;
+    replica.with_keys = slots("1");
+    own_follower.key_count = 50;
+    CHECK_FALSE(is_named());
+    own_follower.key_count = 49;
+    CHECK(is_named());
+    replica.with_keys = slots("10");
+    CHECK_FALSE(is_named());
+  }
+}
+
 TEST_CASE("a native replica is named unless a member has all of its writes") {
   Reports reports{{node('1'), follower("a:1", 5, "0-9", "1")}};
   const auto is_named = [&](const char* history, std::uint64_t offset, std::uint64_t keys = 1) {

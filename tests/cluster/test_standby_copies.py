@@ -1,0 +1,159 @@
+#!/usr/bin/python3
+"""When a follower and its replicas have different copies, the newest one survives a failover and a promotion."""
+import shutil
+
+import pytest
+
+from expect import HOST
+from harness import check, equal, load_keys, main, missing_keys, wait_until
+from lifecycle_operator import attempt
+from test_follow import command_takeover
+from test_newest_copy import shut_down
+from test_standby import KEYS, key_counts, native_source, standby_of, wait_until_in_step
+from test_standby_disasters import filled_native_source, primary_with_replicas, says
+
+pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
+
+APPEND_ONLY = {"appendonly": "yes"}
+
+
+def shard_of(source, servers, config=None):
+    """Returns the standby, its follower and the replicas."""
+    standby = standby_of(source, servers, config)
+    follower = primary_with_replicas(standby)
+    return standby, follower, [server for server in standby if server is not follower]
+
+
+def restart_without_data(server):
+    server.kill()
+    (server.folder / "dump.rdb").unlink(missing_ok=True)
+    server.start()
+
+
+def write_to_a_restarted_source(source, follower):
+    shut_down(source[0])
+    source.start()
+    wait_until(lambda: attempt(source[0], "SET", "last", "write"), "the source serves again")
+    wait_until(lambda: follower.call("DBSIZE") == KEYS + 1, "the follower has the last write", 60)
+    source.keys["last"] = "write"
+
+
+def promote_named_copy(newest, asked):
+    """Follows the advice of a forced promotion that is refused because of the newest copy."""
+    def names_it():
+        reply = command_takeover(asked, "FORCE")
+        check(not reply.startswith("OK"), f"an older copy has been promoted: {reply}")
+        return f"{HOST}:{newest.port} " in reply and "has a newer copy" in reply
+
+    wait_until(names_it, "the reply names the newest copy")
+    newest.call("CLUSTER", "FAILOVER", "TAKEOVER")
+    wait_until(lambda: command_takeover(newest, "FORCE").startswith("OK"), "the forced promotion succeeds", 60)
+    wait_until(lambda: attempt(newest, "SET", "key", "new"), "the newest copy is served")
+
+
+def is_follower(server):
+    return "swim_follow_lag_ms" in server.cluster_info()
+
+
+def replace_follower_by_outdated_replica(config=None):
+    """The source is lost after it has restarted. Returns its keys, the killed follower that has them all, and the new follower."""
+    source = filled_native_source(1, APPEND_ONLY)
+    _, follower, replicas = shard_of(source, 3, config)
+    shut_down(replicas[0])
+    replicas[1].call("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")  # It still votes, but cannot sync again.
+    write_to_a_restarted_source(source, follower)
+    source.kill()
+    follower.save()
+    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "the follower has its files")
+    follower.runs_longer_than(1, "it has noted the version of its files")
+    follower.kill()
+    replicas[0].start()
+    return source.keys, follower, wait_until(lambda: [*filter(is_follower, replicas)], "a replica becomes the follower", 60)[0]
+
+
+@pytest.mark.parametrize("config", [APPEND_ONLY, None], ids=["append_only", "dumps"])
+def test_a_forced_promotion_names_a_returning_follower_that_has_a_later_history(config):
+    keys, former, _ = replace_follower_by_outdated_replica(config)
+    former.start()
+    promote_named_copy(former, former)
+    equal(missing_keys([former.address], keys), [], "keys that are lost")
+
+
+def test_a_forced_promotion_is_refused_while_a_server_loads_its_files():
+    _, former, successor = replace_follower_by_outdated_replica()
+    former.config |= {"key-load-delay": 50_000, "loading-process-events-interval-bytes": 1024}
+    former.start(wait=False)
+    wait_until(lambda: '"loading":true' in successor.call("SWIM.STATUS", "JSON"), "the successor knows that it loads")
+    reply = command_takeover(successor, "FORCE")
+    check(reply.startswith(f"ERR nothing has changed: {HOST}:{former.port} ") and "is still starting" in reply, reply)
+
+
+def test_a_replica_without_the_last_writes_of_the_source_does_not_replace_a_promoted_follower():
+    source = filled_native_source(1, APPEND_ONLY)
+    standby, follower, replicas = shard_of(source, 3, APPEND_ONLY)
+    follower.call("CONFIG", "SET", "repl-diskless-sync", "yes", "repl-diskless-sync-delay", 3600)
+    write_to_a_restarted_source(source, follower)
+    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "the follower has a file again")
+    wait_until(lambda: command_takeover(follower) == "OK", "the takeover", 60)
+    follower.kill()
+    replicas[0].runs_longer_than(5, "a replica could have taken over")
+    equal([server for server in replicas if server.role() == "master"], [], "replicas that have taken over")
+    follower.start()
+    wait_until(lambda: key_counts(standby) == [KEYS + 1], "all servers have the last write", 60)
+
+
+def test_a_forced_promotion_names_the_replica_of_a_follower_that_has_lost_its_disk():
+    source = filled_native_source(1, {"save": '""'})
+    standby, follower, (replica,) = shard_of(source, 2)
+    source[0].call("SET", "last", "write")
+    wait_until(lambda: key_counts(standby) == [KEYS + 1], "the standby has the last write")
+    known = len(replica.log())
+    follower.lose()
+    shutil.rmtree(follower.folder)
+    follower.folder.mkdir()
+    restart_without_data(source[0])
+    follower.start()
+    wait_until(lambda: follower.replication().get("master_link_status") == "up", "the new server follows the empty source", 60)
+    wait_until(lambda: "joined cluster" in follower.log() + replica.log()[known:], "the two servers have met", 60)
+    source.kill()
+    promote_named_copy(replica, follower)
+    equal(missing_keys([replica.address], source.keys), [], "keys that are lost")
+
+
+def test_a_follower_takes_over_again_from_a_replica_that_had_an_empty_dump():
+    source = native_source(1, {"cluster-announce-ip": HOST, "save": '""'})
+    source.create_small(source[:], [])
+    standby, follower, replicas = shard_of(source, 3)
+    for replica in replicas:
+        replica.save()
+    load_keys(source.addresses, KEYS)
+    wait_until(lambda: key_counts(standby) == [KEYS], "the standby has the keys")
+    follower.save()
+    standby.kill()
+    restart_without_data(source[0])
+    for replica in replicas:
+        replica.start()
+    wait_until_in_step(standby)
+    follower.start()
+    says(follower, "may have restarted without its data")
+    equal(follower.call("DBSIZE"), KEYS, "the keys of the follower")
+
+
+def test_a_follower_that_restarts_empty_asks_its_replicas_before_it_copies_an_empty_source():
+    source = filled_native_source(1, {"save": '""'})
+    standby, follower, replicas = shard_of(source, 3)
+    for replica in replicas:
+        replica.save()
+    standby.kill()
+    restart_without_data(source[0])
+    restart_without_data(follower)
+    follower.runs_longer_than(1, "it has read the topology of the source")
+    for replica in replicas:
+        replica.start()
+    says(follower, "may have restarted without its data")
+    equal(key_counts(replicas), [KEYS], "the keys of the replicas")
+    equal(source[0].fields("INFO", "stats")["sync_full"], "0", "full syncs from the empty source")
+
+
+if __name__ == "__main__":
+    main()
