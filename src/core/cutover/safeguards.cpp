@@ -74,9 +74,18 @@ bool Safeguards::may_be_outdated(const source::Shard& shard) const {
   return shard.continues(engine_.history) || std::max<std::uint64_t>(shard.offset, 1) < engine_.offset;
 }
 
+// A former follower has refused the source, and this one has nothing but what that source has sent. It would overwrite the other.
+bool Safeguards::another_member_withholds() const {
+  const auto* record = source_record(local_);
+  return record != nullptr && !record->refused_history.empty() && !local_.only_member() && withholds_copy() &&
+         (engine_.keys == 0 || engine_.history == record->refused_history) &&
+         VSWIM_RULE(cutover_refusal_binds);
+}
+
 // The source has restarted empty or from an old dump, and the keys that its clients write afterwards do not replace the lost ones,
 // even if its history gets a new id meanwhile. Or this shard has taken writes of its own.
 bool Safeguards::would_lose_data(const source::Shard& shard) const {
+  if (shard.answers && another_member_withholds()) return true;
   if (!shard.answers || engine_.keys == 0 || shard.includes(engine_.history, engine_.offset)) return false;
   if ((!refused_history().empty() && VSWIM_RULE(cutover_refusal_lasts)) || has_served(local_)) return true;
   if (shard.slots.none()) return shard.keys * 2 < engine_.keys;
@@ -113,7 +122,7 @@ bool Safeguards::needs_new_term() const {
   const auto* shard = source_shard();
   return shard != nullptr && engine_.keys > 0 && !shard->includes(engine_.history, engine_.offset) &&
          following_.leads_shard() && local_.engine.told &&
-         local_.engine.told->reign == log_.primaryship()->revision.minor && !local_.only_member();
+         local_.engine.told->reign >= log_.primaryship()->revision.minor && !local_.only_member();
 }
 
 // The module has not seen the data of this server before, although its state file says that its shard has slots. A record of a
@@ -164,6 +173,13 @@ std::string Safeguards::why_source_is_refused() const {
     return "the follower of " + shard->primary.text() +
            " has been a primary, and may have writes that are missing there. Save them, and then run "
            "SWIM.FOLLOW DEMOTE, or SWIM.FOLLOW RESYNC at the follower";
+  if (another_member_withholds())
+    return shard->primary.text() +
+           " may have restarted without its data, and a former follower has kept the earlier copy. To use "
+           "that copy, "
+           "start its server, stop the source and run SWIM.FOLLOW TAKEOVER FORCE; to discard it, run "
+           "SWIM.FOLLOW "
+           "RESYNC at the follower";
   const auto theirs = std::to_string(shard->keys), own = std::to_string(engine_.keys);
   if (engine_.loaded_append_only && copy_.is_as_loaded())
     return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +
@@ -189,7 +205,8 @@ bool Safeguards::may_connect_to_source() {
   if (!machine_.is_idle() && !VSWIM_RULE(cutover_examines_source)) return true;
   // A replica may have more than this server has loaded, and would get the source's data from it before it could take over.
   if (!restart_.may_serve() && VSWIM_RULE(cutover_asks_replicas)) return false;
-  if (!(engine_.keys == 0 || accepts_any_source() || source_is_sound()) || sends_unloadable_dump() ||
+  const bool has_nothing_to_lose = engine_.keys == 0 && !another_member_withholds();
+  if (!(has_nothing_to_lose || accepts_any_source() || source_is_sound()) || sends_unloadable_dump() ||
       following_.has_to_choose_primary())
     return false;
   if (!needs_new_term()) return true;

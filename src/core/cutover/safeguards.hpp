@@ -21,6 +21,7 @@ class Safeguards : Component {
   bool awaits_first_topology() const;
   bool has_rejected_writes() const;
   bool withholds_copy() const { return !refused_history().empty() && !s_.accepts_source; }
+  bool another_member_withholds() const;
   std::string refused_history() const;
   std::string why_source_is_refused() const;  // It is empty if the source is not refused.
 

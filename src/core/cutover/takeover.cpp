@@ -74,6 +74,7 @@ std::string Takeover::error_of_copy(const std::string& primary) const {
 
 CopyKind Takeover::kind_of_copy() const {
   const bool is_whole = copy_.is_current() || copy_.is_behind() || copy_.is_as_loaded();
+  if (uses_.safeguards.another_member_withholds()) return CopyKind::none;
   if (engine_.keys == 0)
     return is_whole && position_of_copy(local_).known() ? CopyKind::ordinary : CopyKind::none;
   if (uses_.safeguards.withholds_copy()) return CopyKind::withheld;

@@ -12,27 +12,26 @@ constexpr Duration repeat_interval = seconds(1);  // of an order that the engine
 
 const Follow* followed(const LocalNode& local) { return std::get_if<Follow>(&local.engine.last_role); }
 
-// The terms of a shard that this server has left mean nothing in its new one.
-const KnowHistory* told_in_this_shard(const LocalNode& local) {
-  const auto& told = local.engine.told;
-  return told && (told->shard == local.shard() || !VSWIM_RULE(cutover_term_of_shard)) ? &*told : nullptr;
-}
-
 // The link to a primary may still be up when the log names the next one.
 std::uint64_t term_of_data(const LocalNode& local) {
   const auto& named = local.log.primaryship();
   if (local.is_named() || (named && followed(local) != nullptr && followed(local)->primary == named->node))
     return named->revision.minor;
-  return told_in_this_shard(local) != nullptr ? told_in_this_shard(local)->reign : 0;
+  return local.engine.told ? local.engine.told->reign : 0;
 }
 
 // A follower, whose shard has no slots yet, begins a new term for the history that its next full sync brings. Its replicas are still
-// connected then, and their old history must stay in the old term.
+// connected then, and their old history must stay in the old term. A follower without a majority cannot begin a term, but must not
+// stop copying its source either. It uses the next number instead, which no later term can be below.
 std::uint64_t term_of_history(const LocalNode& local, const std::string& history) {
-  const auto* told = told_in_this_shard(local);
-  const bool is_replica_of_follower = local.is_replica_role() && !local.log.slots().owns_any();
-  const bool keeps_term = is_replica_of_follower && told != nullptr && told->history == history;
-  return keeps_term && VSWIM_RULE(cutover_replica_term) ? told->reign : term_of_data(local);
+  const auto& told = local.engine.told;
+  const auto term = term_of_data(local);
+  if (!told || local.log.slots().owns_any() || local.primary_here) return term;
+  if (local.is_replica_role())
+    return told->history == history && VSWIM_RULE(cutover_replica_term) ? told->reign : term;
+  if (told->history == history) return std::max(told->reign, term);
+  const bool lacks_new_term = told->reign > term || (told->reign == term && !local.leased());
+  return lacks_new_term && VSWIM_RULE(cutover_next_term) ? term + 1 : term;
 }
 
 }  // namespace
@@ -93,7 +92,9 @@ void Role::on_report(const EngineReport& report) {
   const bool is_in_sync = report.is_replica && report.link_up && followed(local_) != nullptr;
   if (is_in_sync) node_.copy.on_in_sync();
   const KnowHistory known{report.history, local_.shard(), term_of_history(local_, report.history)};
-  if ((is_in_sync || (local_.primary_here && !report.is_replica)) && !known.history.empty() &&
+  // The membership may name the new shard a moment before its log replaces the old one, whose terms mean nothing there.
+  const bool has_own_log = shard_of_log_ == local_.shard() || !VSWIM_RULE(cutover_term_of_shard);
+  if ((is_in_sync || (local_.primary_here && !report.is_replica)) && has_own_log && !known.history.empty() &&
       engine.told != known)
     out_.act(KnowHistory{engine.told.emplace(known)});
   uses_.changes.election.advise_rank();
@@ -101,10 +102,12 @@ void Role::on_report(const EngineReport& report) {
 
 void Role::on_new_log(const ShardId& shard) {
   s_ = {};
-  node_.copy_left = shard != local_.shard() && local_.is_replica_role();
+  const ShardId former = std::exchange(shard_of_log_, shard);
+  const bool has_moved = shard != (VSWIM_RULE(cutover_term_of_shard) ? former : local_.shard());
+  node_.copy_left = has_moved && local_.is_replica_role();
   node_.copy.on_shard(shard);
   tell_copy_of_ancestry(shard);
-  if (shard == local_.shard()) return;
+  if (!has_moved) return;
   uses_.epoch.on_new_shard();
   node_.engine.told.reset();
   if (followed(local_) == nullptr) return;

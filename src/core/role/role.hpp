@@ -50,6 +50,7 @@ class Role : Component {
   bool is_leaving_ =
       false;  // A Detach waits for a client's reply, because REPLICAOF would disconnect that client.
   std::optional<NodeId> last_named_;
+  ShardId shard_of_log_;
   struct State {
     bool had_other_primary = false;
     std::optional<Inheritance> inheritance;

@@ -66,9 +66,9 @@ class SyncSources {
   SyncSources(Violations& violations, const Primaryships& primaryships)
       : violations_(&violations), primaryships_(&primaryships) {}
 
-  // A term from another shard's log could make an old copy pass for the newest one.
+  // A term from another shard's log could make an old copy pass for the newest one. A follower may anticipate the next term.
   void on_term_told(WorldTime now, NodeIndex node, const ShardId& shard, std::uint64_t term) {
-    if (term > primaryships_->newest(shard))
+    if (term > primaryships_->newest(shard) + 1)
       violations_->add(
           "I22", node_name(node), now,
           "dates its copy with term " + std::to_string(term) + ", which its shard has not reached");

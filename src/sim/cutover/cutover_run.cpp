@@ -391,6 +391,9 @@ class CutoverRun {
     auto newest = clients_.newest_at_followers();
     clients_.allow_two_writers(true);
     auto reply = force_takeover();
+    // A follower that tries to join a shard which has just dissolved gives up after 30 s.
+    for (int tries = 0; tries < 3 && reply.find("not been taken over yet") != std::string::npos; ++tries)
+      reply = force_takeover();
     while (discard_copy_of_unknown_age(reply)) {
       newest = clients_.newest_at_followers();
       reply = force_takeover();

@@ -224,6 +224,9 @@ TEST_CASE("a server that is still replaying its log does not connect to a source
 
   CHECK_FALSE(may_connect());
   restarted.node.lease.until = restarted.node.clock.now + seconds(1);
+  CHECK_FALSE(may_connect());  // It has not asked its replicas yet.
+  restarted.changes.restart.on_elected();
+  restarted.changes.restart.step();
   CHECK(may_connect());
   restarted.pass(seconds(2));
   CHECK(may_connect());  // A follower goes on when its shard has lost its majority.

@@ -207,9 +207,9 @@ TEST_CASE("I22 goes red when a sync comes from a node that is not the leased pri
   primaryships.on_register(ids.shard,
                            reg("primaryship", ids.b.hex(), 5));  // known, neither shown nor settled
   checker.on_sync_given(now, source, 1);
-  checker.on_term_told(now, 1, ids.shard, 5);
+  checker.on_term_told(now, 1, ids.shard, 6);
   CHECK(violations.empty());
-  SECTION("a copy gets a term that its shard has not reached") { checker.on_term_told(now, 1, ids.shard, 6); }
+  SECTION("a copy gets a term that its shard has not reached") { checker.on_term_told(now, 1, ids.shard, 7); }
   SECTION("its lease is over") { checker.on_sync_given(now + seconds(60), source, 1); }
   SECTION("it is no primary") {
     source.primary_here = false;
