@@ -427,6 +427,8 @@ core::EngineReport Engine::report(Instant now) {
   for (const auto& name : names_) {
     if (!report.origin.known()) report.origin = histories_.origin_of(name);
   }
+  // The dump of a primary without replicas names no history from which the current one could descend.
+  if (!report.origin.known() && !info.is_replica) report.origin = loaded_version_;
   report.down_since_ms = info.down_since_ms;
   report.keys = keys();
   report.loaded = loaded_version_;
