@@ -400,6 +400,7 @@ core::EngineReport Engine::report(WorldTime now) const {
       report.is_replica && !link_up_ ? static_cast<std::uint64_t>((now - link_down_since_).ms()) : 0;
   report.keys = data_.size();
   report.would_evict = report.is_replica && is_over_maxmemory_;
+  report.lacks_file = report.is_replica && before_rewrite_.has_value();
   report.loaded = loaded_;
   report.loaded_of = loaded_of_;
   report.loaded_append_only = persistence_ == Persistence::append_only;

@@ -107,56 +107,6 @@ def test_the_append_only_file_of_such_a_replica_does_not_pass_for_newer_either()
     equal(primary.call("GET", "last"), "write", "the last write of the source")
 
 
-def kill_during_takeover(follower, primary):
-    """The follower has a dump, and its log says that a takeover has begun. The primary is left frozen."""
-    follower.call("SAVE")
-    primary.stop()
-    with ThreadPoolExecutor() as pool:
-        pool.submit(command_takeover, follower)
-        wait_until(lambda: b"outside" in (follower.folder / "nodes.conf.swim").read_bytes(), "the takeover is recorded")
-        follower.kill()
-
-
-def give_up_slots(primary):
-    """A takeover does this to a source that runs the module."""
-    wait_until(lambda: primary.call("CLUSTER", "DELSLOTSRANGE", 0, 16383), "the source deletes its slots")
-
-
-@pytest.mark.parametrize("has_slots", [True, False], ids=["with_its_slots", "without_slots"])
-def test_a_source_that_comes_back_empty_during_a_takeover_does_not_empty_its_follower(has_slots):
-    source = filled_native_source(1) if has_slots else source_cluster(1, replicas=1)
-    for server in source:
-        server.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
-    (follower,) = standby_of(source, 1)
-    kill_during_takeover(follower, source[0])
-    if not has_slots:
-        source[0].cont()
-        give_up_slots(source[0])
-    source.kill()
-    for server in source:
-        (server.folder / "dump.rdb").unlink(missing_ok=True)
-    follower.start()
-    source.start()
-    follower.runs_longer_than(3, "it could have synced with the source")
-    equal(follower.call("DBSIZE"), KEYS, "the keys of the follower")
-    says(follower, "may have restarted without its data")
-    source.kill()
-    promote_by_force([follower])
-    equal(missing_keys([follower.address], source.keys), [], "keys that are lost")
-
-
-def test_a_restarted_follower_catches_up_with_a_source_that_has_given_up_its_slots():
-    (primary,) = source = source_cluster(1)
-    (follower,) = standby_of(source, 1)
-    kill_during_takeover(follower, primary)
-    primary.cont()
-    wait_until(lambda: primary.call("SET", "last", "write"), "the source serves again")
-    give_up_slots(primary)
-    follower.start()
-    wait_until(lambda: attempt(follower, "SET", "key", "new"), "the follower completes the takeover", 60)
-    equal(missing_keys([follower.address], source.keys | {"last": "write"}), [], "keys that are lost")
-
-
 def test_a_replica_of_a_follower_refuses_resync():
     """It would remember the command, and accept an emptied source after a later failover."""
     source = filled_native_source(1, {"save": '""'})

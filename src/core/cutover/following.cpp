@@ -215,8 +215,7 @@ bool Following::is_follower() const {
 
 std::optional<ServerAddress> Following::primary_to_follow() const {
   if (!is_follower() || machine_.has_final_copy()) return std::nullopt;
-  if (const auto* record = cutover_record(local_); record != nullptr && !record->is_complete)
-    return record->source.primary;
+  if (const auto* record = open_cutover(local_)) return record->source.primary;
   const auto* shard = followed_shard();
   if (shard == nullptr || source_is_this_cluster() || s_.place.joins_group) return std::nullopt;
   return shard->primary;

@@ -94,8 +94,7 @@ const source::Shard* Placing::shard_of_data() const {
   const auto same = std::ranges::find_if(source.shards,
                                          [&](const auto& shard) { return shard.continues(engine_.history); });
   if (same != source.shards.end() && (has_data(engine_) || copy_.is_as_loaded())) return &*same;
-  if (const auto* record = cutover_record(local_); record != nullptr && !record->is_complete)
-    return source.with_primary(record->source.primary);
+  if (const auto* record = open_cutover(local_)) return source.with_primary(record->source.primary);
   if (const auto* current = following_.followed_shard()) return current;
   // The keys may be in slots that have moved since, so they count only if the file is not known to be this shard's.
   const auto recorded =
@@ -136,9 +135,10 @@ void Placing::choose_shard(const std::vector<Group>& followers) {
   };
   const bool is_newcomer =
       following_.is_follower() && local_.only_member() && !has_data(engine_) && !engine_.sync_in_progress;
-  // Keys that fit no shard may be the last copy of a primary that does not answer.
+  // Keys that fit no shard may be the last copy of a primary that does not answer, or that has given up its slots in a cutover.
   const bool may_drop_keys =
-      engine_.keys == 0 || std::ranges::all_of(following_.topology()->shards, &source::Shard::answers);
+      engine_.keys == 0 || (local_.leased() && open_cutover(local_) == nullptr &&
+                            std::ranges::all_of(following_.topology()->shards, &source::Shard::answers));
   if (is_newcomer && shard == nullptr && is_meeting()) return;
   if (following_.is_follower() && (shard == nullptr ? may_drop_keys : is_newcomer && is_followed_by_others()))
     shard = shard_for_newcomer(followers);
@@ -239,7 +239,7 @@ void Placing::step(bool has_new_topology) {
     if (local_.alone()) return;
   }
   if (following_.topology() != nullptr && serve_as_spare(followers)) return;
-  if (following_.is_follower()) return join_shard(followers);
+  if (following_.is_follower() && open_cutover(local_) == nullptr) return join_shard(followers);
   if (following_.topology() != nullptr) leave_abandoned_shard();
 }
 

@@ -6,11 +6,6 @@ namespace vswim::core::cutover {
 
 namespace {
 
-const CutoverRecord* open_cutover(const LocalNode& local) {
-  const auto* record = cutover_record(local);
-  return record != nullptr && !record->is_complete ? record : nullptr;
-}
-
 // The log says so from the moment that it has the slots, which may be before the cutover is complete.
 bool has_served(const LocalNode& local) {
   return source_record(local) != nullptr && source_record(local)->has_served &&

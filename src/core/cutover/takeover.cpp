@@ -69,6 +69,9 @@ std::string Takeover::error_of_copy(const std::string& primary) const {
            " could not apply some of its writes. Its log names the commands: load the modules that provide "
            "them, delete its dump, "
            "and restart it";
+  if (engine_.lacks_file && VSWIM_RULE(cutover_awaits_file))
+    return "the follower of " + primary +
+           " is still writing its append-only file, and would restart with older data: wait for that";
   return "";
 }
 

@@ -17,6 +17,11 @@ const CutoverRecord* cutover_record(const LocalNode& local) {
   return local.log.cutover() ? &local.log.cutover()->value : nullptr;
 }
 
+const CutoverRecord* open_cutover(const LocalNode& local) {
+  const auto* record = cutover_record(local);
+  return record != nullptr && !record->is_complete ? record : nullptr;
+}
+
 const SourceRecord* source_record(const LocalNode& local) {
   return local.log.source() ? &local.log.source()->value : nullptr;
 }

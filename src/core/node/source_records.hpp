@@ -8,6 +8,7 @@
 namespace vswim::core::cutover {
 
 const CutoverRecord* cutover_record(const LocalNode& local);
+const CutoverRecord* open_cutover(const LocalNode& local);  // It has begun, and is not complete.
 const SourceRecord* source_record(const LocalNode& local);
 std::uint64_t generation(const LocalNode& local);
 std::string record_copy_key(const LocalNode& local);

@@ -1,6 +1,7 @@
 #include "core/role/role.hpp"
 
 #include "core/data/destruction.hpp"
+#include "core/node/source_records.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/source/server_state.hpp"
 
@@ -178,7 +179,11 @@ void Role::follow(const NodeId& primary) {
   const auto* last = followed(local_);
   if (view_.info(primary) == nullptr || wanted.host.empty() || wanted.port == 0)
     return last == nullptr ? detach("the primary's address is not known yet") : void();
-  if (is_following(wanted)) return;
+  // A cutover disconnects the replicas of a follower. A new order makes them try again quickly until it accepts them.
+  const bool has_slots = log_.slots().owns_any();
+  const bool is_taken_over =
+      !std::exchange(s_.had_slots, has_slots) && has_slots && cutover::cutover_record(local_) != nullptr;
+  if (is_following(wanted)) return is_taken_over ? order(wanted) : void();
   out_.notice("following " + local_.name_of(primary) + " as its replica");
   uses_.changes.election.on_new_primary();
   uses_.records.on_demotion();

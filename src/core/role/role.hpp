@@ -53,6 +53,7 @@ class Role : Component {
   ShardId shard_of_log_;
   struct State {
     bool had_other_primary = false;
+    bool had_slots = false;  // when this replica last looked at its primary
     std::optional<Inheritance> inheritance;
   } s_;
 };

@@ -312,21 +312,12 @@ class CutoverRun {
                 [&] { return serves_everything() || (ask({"TAKEOVER"}) == "+OK" && serves_everything()); }))
       return;
     ++cluster_.oracle().coverage.cutovers;
-    while (!followers_have_rewritten()) cluster_.run_for(Engine::tick_interval);
+    run_up_to(3'000);
     tell("restarts all servers");
     for (NodeIndex index = 0; index < cluster_.size(); ++index) cluster_.crash(index);
     repair_standby();
     if (expect("the cluster serves again", [&] { return serves_everything(); }))
       clients_.expect(clients_.acknowledged());
-  }
-
-  // Until then, their append-only files hold what they had before their full sync.
-  bool followers_have_rewritten() {
-    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
-      const auto& engine = cluster_.node(index).engine();
-      if (cluster_.serves(index) && engine.image().data != engine.data()) return false;
-    }
-    return true;
   }
 
   // The reply may name a replica that has to replace its follower first.
