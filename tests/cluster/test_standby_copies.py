@@ -56,7 +56,7 @@ def is_follower(server):
 
 
 def replace_follower_by_outdated_replica(config=None):
-    """The source is lost after it has restarted. Returns its keys, the killed follower that has them all, and the new follower."""
+    """The source restarts and is lost. Returns its keys, the killed follower that has them all, and the new follower."""
     source = filled_native_source(1, APPEND_ONLY)
     _, follower, replicas = shard_of(source, 3, config)
     shut_down(replicas[0])

@@ -113,6 +113,22 @@ def test_the_replica_of_a_follower_gets_a_new_order_to_connect_after_the_takeove
     wait_until(lambda: follower.call("SET", "key", "new") and replica.call("DBSIZE") == KEYS + 1, "it receives writes")
 
 
+def test_a_server_that_starts_right_after_a_takeover_does_not_follow_the_old_source():
+    source = source_cluster(1, replicas=1)
+    (follower,) = standby_of(source, 1)
+    equal(command_takeover(follower), "OK", "the takeover")
+    (newcomer,) = Cluster(1, config=ON_DISK | {"swim.follow": list_of(source)}).start()
+    newcomer.runs_longer_than(2, "it has examined the source")
+    equal(newcomer.call("DBSIZE"), 0, "the keys of the new server")
+
+
+def test_a_source_with_the_module_is_no_longer_paused_after_the_takeover():
+    source = source_cluster(1)
+    (follower,) = standby_of(source, 1)
+    equal(command_takeover(follower), "OK", "the takeover")
+    wait_until(lambda: "cmdstat_client|unpause" in source[0].fields("INFO", "commandstats"), "the pause has been ended")
+
+
 def test_the_old_primary_keeps_its_data_after_the_new_one_has_restarted_twice_from_an_old_dump():
     source, follower = source_and_follower()
     equal(command_takeover(follower), "OK", "the takeover")

@@ -289,8 +289,11 @@ ShardCutover::Next ShardCutover::advance(const Closing& phase, const Input& in, 
   if (record_.is_complete && !in.serves) return std::nullopt;
   const auto& [kind, has_no_slots] = phase.block;
   const auto slots = has_no_slots ? SlotSet{} : record_.source.slots;
-  const auto response = call(
-      kind.runs_module ? close_module_server(slots) : close_native_server(slots, kind.is_standalone), out);
+  auto commands =
+      kind.runs_module ? close_module_server(slots) : close_native_server(slots, kind.is_standalone);
+  // The source may soon be demoted, and a paused server does not apply what it replicates.
+  if (kind.runs_module && has_no_slots) commands.push_back({"CLIENT", "UNPAUSE"});
+  const auto response = call(std::move(commands), out);
   if (!response) return std::nullopt;
   if (record_.is_complete) return finish();
   if (!response->error.empty()) return Inspecting{in.now};

@@ -54,6 +54,13 @@ std::uint64_t subscriber_count(const Reply& reply) {
   return count == nullptr || *count < 0 ? 0 : static_cast<std::uint64_t>(*count);
 }
 
+bool lacks_own_slots(const Topology& topology, const Shard& shard, std::string_view cluster_info) {
+  SlotSet listed;
+  for (const auto& node : topology.nodes) listed |= node.slots;
+  return !info_value(cluster_info, "cluster_slots_assigned").empty() &&
+         info_number(cluster_info, "cluster_slots_assigned") + shard.slots.count() <= listed.count();
+}
+
 }  // namespace
 
 std::vector<ServerRequest> Monitor::step(Instant now, const Settings& settings, std::uint64_t& last_id) {
@@ -115,7 +122,21 @@ void Monitor::begin_round(Instant now, const Settings& settings) {
   std::ranges::for_each(settings.servers, add);
 }
 
+// A server that starts right after a cutover must not begin to follow a primary that has been replaced.
+void Monitor::ignore_former_owners() {
+  auto& next = round_->topology;
+  if (!next) return;
+  std::erase_if(next->shards, [&](const Shard& shard) {
+    return round_->former_owners.contains(shard.primary) &&
+           (!topology_ || topology_->with_primary(shard.primary) == nullptr);
+  });
+  if (!next->shards.empty()) return;
+  next.reset();
+  last_error_ = "its primaries have no slots";
+}
+
 void Monitor::finish_round(Instant now) {
+  ignore_former_owners();
   has_lost_source_ = !round_->topology;
   if (round_->topology) {
     topology_ = std::move(round_->topology);
@@ -212,6 +233,12 @@ void Monitor::on_primary(const ServerAddress& server, const ServerResponse& resp
     shard.ip = response.ip;
     add_primary_info(shard, reply_text(response.replies.front()));
     if (!shard.answers) continue;
+    // Other servers list the slots that a primary has given up for some more seconds.
+    if (round_->topology->runs_module && response.replies.size() > 1 &&
+        lacks_own_slots(*round_->topology, shard, reply_text(response.replies[1]))) {
+      shard.answers = false;
+      round_->former_owners.insert(server);
+    }
     auto& generation = round_->topology->generation;
     if (response.replies.size() > 1) generation = std::max(generation, generation_in(response.replies[1]));
     shard.is_migrating = lists_open_migration(response.replies.back());

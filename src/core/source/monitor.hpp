@@ -64,12 +64,15 @@ class Monitor {
     std::set<ServerAddress> tried_primaries{};  // that replicas and standbys have named
     std::string sought_run_id{};  // of a standalone primary whose name in the settings is being looked for
     std::set<ServerAddress> empty_peers{};
+    std::set<ServerAddress>
+        former_owners{};  // primaries that have given up the slots that others list for them
     std::vector<NativeServer> native_servers{};
     std::map<std::uint64_t, ServerAddress> in_flight{};
     std::optional<Topology> topology{};
   };
 
   void begin_round(Instant now, const Settings& settings);
+  void ignore_former_owners();
   void finish_round(Instant now);
   void on_cluster(const ServerAddress& server, const ServerResponse& response);
   void on_standalone(const ServerAddress& server, std::string_view info);

@@ -325,8 +325,8 @@ std::string age_of_copy(const Cluster& cluster) {
                           node.facts->follow_lag_ms == 0 ? UINT64_MAX : node.facts->follow_lag_ms);
     }
   }
-  if (oldest.value_or(UINT64_MAX) == UINT64_MAX) return "It is not known how old the copy here is.";
-  return "The copy here is at most " + std::to_string(*oldest) + " ms old.";
+  if (oldest.value_or(UINT64_MAX) == UINT64_MAX) return "It is not known how old the copy here is";
+  return "The copy here is at most " + std::to_string(*oldest) + " ms old";
 }
 
 // A server without a majority cannot forget anybody, and a replica cannot forget its primary.
@@ -384,7 +384,7 @@ std::string shard_name(const Cluster& cluster, const Shard& shard) {
 
 std::string summary(const Cluster& cluster, const Verdict& verdict) {
   if (verdict.level == Level::risk && cluster.source == Cluster::Source::answers)
-    return "STANDBY: the cluster that this one follows serves the slots. " + age_of_copy(cluster);
+    return "STANDBY: the cluster that this one follows serves the slots. " + age_of_copy(cluster) + ".";
   switch (verdict.level) {
     case Level::fine: return "OK: any one server may fail without an outage.";
     case Level::hint:
