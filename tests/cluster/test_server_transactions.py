@@ -123,7 +123,7 @@ def test_watch_with_confirmed_writes(cluster):
     equal(increment(client), [3], "DISCARD has ended the earlier watch")
 
     primary.call("DEBUG", "SET-ACTIVE-EXPIRE", 0)
-    primary.call("PEXPIRE", NEIGHBOUR, 1000)
+    primary.call("PEXPIRE", NEIGHBOUR, 900)
     alive = client.pipeline([["WATCH", KEY, NEIGHBOUR], ["EXISTS", NEIGHBOUR]])[1]
     primary.call("DEBUG", "SLEEP", 1)
     equal(increment(client), None if alive else [4], "a watched key that has expired but is not deleted yet")
