@@ -187,8 +187,11 @@ void Provider::State::on_join_request(Instant now, const Address& peer, const wi
   } else {
     if (i_join) {
       // Two joins crossed: the lower node id gives way (ours), takes the other in and asks again after that.
+      // The delay is random, because several nodes that ask at regular intervals could otherwise cross every attempt.
       join->answer.reset();
-      join->ask_again = now + retry_busy;
+      join->ask_again =
+          now + retry_busy / 2 +
+          Duration{static_cast<std::int64_t>(rng.below(static_cast<std::uint64_t>(retry_busy.ns)))};
     }
     answer.accepted = true;
     answer.members = swim->snapshot();

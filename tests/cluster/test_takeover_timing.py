@@ -97,6 +97,7 @@ def test_a_standby_is_not_ready_before_its_servers_have_met():
     (stranger,) = Cluster(1, config=config).start()  # The two cannot guess each other's bus port.
     says(first, f"{stranger.host}:{stranger.port} has not joined this cluster yet")
     check("nothing has changed" in command_takeover(first), "the takeover is refused")
+    check("has not joined" in command_takeover(first, "FORCE"), "so is a forced one")
     wait_until(lambda: first.call("CLUSTER", "MEET", stranger.host, stranger.port, config["cluster-port"]), "they meet", 60)
     wait_ready([first, stranger])
 

@@ -37,6 +37,17 @@ std::string doubt_text(const std::string& successor, const std::string& other) {
          how_to_serve_unplaced_keys;
 }
 
+// It is empty unless a running server may have the newest copy, and cannot offer it yet.
+std::string unknown_copy_text(const Reports& reports, const Coordinator::Input& in) {
+  for (const auto& node : in.members) {
+    if (reports.contains(node) ? reports.at(node).is_starting : in.loading.contains(node))
+      return in.name_of(node) +
+             " is still starting, and may have the newest copy. Repeat this command when it has loaded its "
+             "files, or stop that server";
+  }
+  return in.unmet_server;
+}
+
 std::string shortfall_text(const Successors& successors, const Reports& reports) {
   const auto text =
       "no server that can take over has a copy of slots " + slots_text(successors.without_copy, 8) + ". ";
@@ -54,8 +65,7 @@ std::string shortfall_text(const Successors& successors, const Reports& reports)
            how_to_serve_unplaced_keys;
   return text +
          "Start their follower and repeat this command. If a server with a copy is missing from CLUSTER "
-         "NODES, "
-         "run the command there. Or go on without their data: " +
+         "NODES, run the command there. Or go on without their data: " +
          (successors.without_copy.all() ? "remove swim.follow, restart the servers and create a new cluster"
                                         : "assign them with CLUSTER ADDSLOTSRANGE");
 }
@@ -101,17 +111,9 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
   if (const auto obstacle = force_ ? "" : in.find_obstacle(phase.reports); !obstacle.empty())
     return Outcome{"ERR not ready, nothing has changed: " + obstacle, {}};
   const bool may_search = force_ && in.now < began_at_ + search_timeout;
-  const auto starting = std::ranges::find_if(in.members, [&](const NodeId& node) {
-    return phase.reports.contains(node) ? phase.reports.at(node).is_starting : in.loading.contains(node);
-  });
-  const bool awaits_copy = force_ && starting != in.members.end();
-  if (may_search && (in.awaits_topology || awaits_copy)) return Waiting{in.now + poll_interval};
-  if (awaits_copy)
-    return Outcome{
-        "ERR nothing has changed: " + in.name_of(*starting) +
-            " is still starting, and may have the newest copy. Repeat this command when it has loaded its "
-            "files, or stop that server",
-        {}};
+  const auto unknown_copy = force_ ? unknown_copy_text(phase.reports, in) : "";
+  if (may_search && (in.awaits_topology || !unknown_copy.empty())) return Waiting{in.now + poll_interval};
+  if (!unknown_copy.empty()) return Outcome{"ERR nothing has changed: " + unknown_copy, {}};
   const auto* native = force_ ? native_server_with_newer_copy(in.unfollowed_servers, phase.reports) : nullptr;
   if (native != nullptr) return Outcome{native_copy_text(*native), {}};
   if (const auto newer = replica_with_newer_copy(phase.reports))

@@ -200,6 +200,7 @@ bool FollowCommand::step_coordinator() {
   for (const auto& node : input.members) {
     if (local_.says(node, &NodeInfo::loads_files)) input.loading.insert(node);
   }
+  input.unmet_server = uses_.following.unmet_server_text();
   add_native_servers(input);
   const auto out = coordinator->step(input);
   if (const auto* outcome = coordinator->outcome())

@@ -171,6 +171,15 @@ std::vector<source::NativeServer> Following::unfollowed_servers() const {
   return servers;
 }
 
+// Such a server may have the newest copy. And after the cutover, the source would no longer lead it to this cluster.
+std::string Following::unmet_server_text() const {
+  for (const auto& [id, peer] : s_.monitor.peers()) {
+    if (view_.member(id) == nullptr && s_.demoted_to.empty())
+      return peer.address.text() + " has not joined this cluster yet: wait for that, or stop that server";
+  }
+  return "";
+}
+
 // Without cluster mode or Sentinels, nothing demotes a primary that returns after a failover.
 std::optional<ServerAddress> Following::rival_primary() const {
   if (topology() == nullptr || !topology()->nodes.empty()) return std::nullopt;

@@ -41,6 +41,7 @@ class Following : Component {
   bool source_is_this_cluster() const;
   // Servers without the module whose data does not come from a primary that answers.
   std::vector<source::NativeServer> unfollowed_servers() const;
+  std::string unmet_server_text() const;  // It is empty if all known servers of this standby are members.
   std::optional<ServerAddress> rival_primary() const;  // of a standalone source
 
   // ---- this server ----

@@ -108,12 +108,7 @@ void Assessor::add_source(const Reports& reports, const source::Topology& source
                              std::to_string(source.sentinels) +
                              "), and would go on sending clients there: stop them");
   add_native_replicas(local_, source, result);
-  // After the cutover, the source would no longer lead such a server to this cluster.
-  for (const auto& [id, peer] : following_.monitor().peers()) {
-    if (view_.member(id) == nullptr && following_.demoted_to().empty())
-      result.missing.push_back(peer.address.text() +
-                               " has not joined this cluster yet: wait for that, or stop that server");
-  }
+  if (auto text = following_.unmet_server_text(); !text.empty()) result.missing.push_back(std::move(text));
   if (const auto rival = following_.rival_primary())
     result.missing.push_back(rival->text() + " and " + source.shards.front().primary.text() +
                              " are both primaries: stop the one whose data is outdated");
