@@ -9,7 +9,7 @@ from harness import check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
 from test_follow import command_takeover
 from test_newest_copy import shut_down
-from test_standby import KEYS, key_counts, native_source, standby_of, wait_until_in_step
+from test_standby import KEYS, key_counts, native_source, source_cluster, standby_of, wait_until_in_step
 from test_standby_disasters import filled_native_source, primary_with_replicas, says
 
 pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
@@ -118,6 +118,23 @@ def test_a_forced_promotion_names_the_replica_of_a_follower_that_has_lost_its_di
     source.kill()
     promote_named_copy(replica, follower)
     equal(missing_keys([replica.address], source.keys), [], "keys that are lost")
+
+
+def test_a_follower_holds_back_from_a_source_with_the_module_that_resumes_from_an_old_dump():
+    source = source_cluster(1, replicas=1)
+    (follower,) = standby_of(source, 1)
+    for server in source:
+        server.save()
+    source[0].call("SET", "last", "write")
+    wait_until(lambda: follower.call("DBSIZE") == KEYS + 1, "the follower has the last write")
+    for server in source:
+        server.stop()
+    source.kill()
+    source.start()
+    says(follower, "from an old dump")
+    equal(follower.call("DBSIZE"), KEYS + 1, "the keys of the follower")
+    equal(follower.call("SWIM.FOLLOW", "RESYNC"), "OK", "RESYNC")
+    wait_until(lambda: follower.call("DBSIZE") == KEYS, "the follower has accepted the source")
 
 
 def test_a_follower_takes_over_again_from_a_replica_that_had_an_empty_dump():

@@ -52,10 +52,26 @@ std::uint64_t Safeguards::keys_to_compare(const source::Shard& shard) const {
   return keys;
 }
 
+// Whether this primary is known to have started after the follower was last connected to the source.
+bool Safeguards::has_restarted(const source::Shard& shard) const {
+  const auto* record = source_record(local_);
+  if (!following_.has_followed_another_than(shard))
+    return record != nullptr && !record->run_id.empty() && shard.run_id != record->run_id;
+  const auto longest_uptime =
+      seconds(static_cast<std::int64_t>(std::min<std::uint64_t>(shard.uptime_s, UINT32_MAX)) + 1);
+  return s_.linked_at != Instant::long_ago() &&
+         s_.linked_at + longest_uptime <= following_.topology()->read_at;
+}
+
 // A native primary that crashes during a migration comes back with its last dump, and serves even if a replica has replaced it.
 // The successor in a failover is followed although it may lack some writes, because it continues this server's history.
 bool Safeguards::may_be_outdated(const source::Shard& shard) const {
-  if (following_.topology()->runs_module || !VSWIM_RULE(cutover_old_dump)) return false;
+  if (!VSWIM_RULE(cutover_old_dump)) return false;
+  // A source with the module serves its newest copy, but after a crash of all its servers that is an old dump too. Its offset
+  // goes on from that of the dump.
+  if (following_.topology()->runs_module)
+    return !shard.is_resuming && !shard.has_append_only_file && shard.offset < engine_.offset &&
+           has_restarted(shard);
   if (following_.has_followed_another_than(shard)) {
     if (engine_.loaded_append_only && copy_.is_as_loaded()) return !was_running_at_last_write(shard);
     // A cluster demotes a replaced primary. A standalone one may write past this server's offset.
@@ -94,6 +110,7 @@ bool Safeguards::source_is_sound() {
   if (shard == nullptr || !shard->answers) return false;
   if (shard != former_owner() && following_.topology()->read_at <= s_.linked_at) return false;
   const auto refusal = why_source_is_refused();
+  if (refusal.empty() && shard->is_resuming) return shard->includes(engine_.history, engine_.offset);
   if (!refusal.empty() && std::exchange(s_.refused_history, shard->history) != shard->history)
     out_.warn(refusal);
   return refusal.empty();

@@ -31,6 +31,7 @@ class Safeguards : Component {
   const source::Shard* source_shard() const;
   bool was_running_at_last_write(const source::Shard& shard) const;
   std::uint64_t keys_to_compare(const source::Shard& shard) const;
+  bool has_restarted(const source::Shard& shard) const;
   bool may_be_outdated(const source::Shard& shard) const;
   bool would_lose_data(const source::Shard& shard) const;
   bool source_is_sound();

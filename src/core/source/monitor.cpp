@@ -233,9 +233,11 @@ void Monitor::on_primary(const ServerAddress& server, const ServerResponse& resp
     shard.ip = response.ip;
     add_primary_info(shard, reply_text(response.replies.front()));
     if (!shard.answers) continue;
+    const auto cluster_info =
+        round_->topology->runs_module && response.replies.size() > 1 ? reply_text(response.replies[1]) : "";
+    shard.is_resuming = info_value(cluster_info, "swim_primary_here") == "0";
     // Other servers list the slots that a primary has given up for some more seconds.
-    if (round_->topology->runs_module && response.replies.size() > 1 &&
-        lacks_own_slots(*round_->topology, shard, reply_text(response.replies[1]))) {
+    if (lacks_own_slots(*round_->topology, shard, cluster_info)) {
       shard.answers = false;
       round_->former_owners.insert(server);
     }

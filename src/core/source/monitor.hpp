@@ -64,8 +64,7 @@ class Monitor {
     std::set<ServerAddress> tried_primaries{};  // that replicas and standbys have named
     std::string sought_run_id{};  // of a standalone primary whose name in the settings is being looked for
     std::set<ServerAddress> empty_peers{};
-    std::set<ServerAddress>
-        former_owners{};  // primaries that have given up the slots that others list for them
+    std::set<ServerAddress> former_owners{};  // primaries whose slots only other servers still list
     std::vector<NativeServer> native_servers{};
     std::map<std::uint64_t, ServerAddress> in_flight{};
     std::optional<Topology> topology{};
