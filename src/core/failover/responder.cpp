@@ -64,8 +64,8 @@ void Responder::on_message(const NodeId& from, const RestartNotice& received) {
   const bool defers = awaits_holder || local_.is_stopping();
   const bool is_eligible = !is_still_empty(local_) && eligibility_.why_not_replace_restarted(counts).empty();
   // A copy without keys has no reason to replace an empty primary, unless an older copy with keys would do so otherwise.
-  const bool competes =
-      is_empty && version.known() && now_ < s_.asked_by_rival_at + Eligibility::challenge_time;
+  const bool competes = is_empty && version.known() && age != Age::older &&
+                        now_ < s_.asked_by_rival_at + Eligibility::challenge_time;
   const bool would_stand = is_eligible && (stands_after_restart(own, notice) || competes);
   // A newer copy stands once the holder or this server has returned. Until then the primary must not resume.
   const bool promises = would_stand && (!defers || (has_more && VSWIM_RULE(in_sync_promise)));
