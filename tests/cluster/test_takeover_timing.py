@@ -4,12 +4,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from harness import Cluster, check, equal, main, missing_keys, wait_until
+from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
 from processes import take_port
 from test_follow import ON_DISK, command_takeover, follows, list_of, restart_with_module, wait_ready
 from test_follow_safeguards import end, source_and_follower
-from test_standby import KEYS, promote_by_force, source_cluster, standby_of
+from test_standby import KEYS, native_source, promote_by_force, source_cluster, standby_of
 from test_standby_disasters import filled_native_source, primary_with_replicas, says
 
 pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
@@ -100,6 +100,27 @@ def test_a_standby_is_not_ready_before_its_servers_have_met():
     check("has not joined" in command_takeover(first, "FORCE"), "so is a forced one")
     wait_until(lambda: first.call("CLUSTER", "MEET", stranger.host, stranger.port, config["cluster-port"]), "they meet", 60)
     wait_ready([first, stranger])
+
+
+def test_a_forced_takeover_is_refused_while_the_old_primary_loads_its_file():
+    old, new = servers = native_source(2, {"appendonly": "yes"})
+    servers.create_small([old], [(new, old)])
+    load_keys(servers.addresses, KEYS)
+    restart_with_module(new)
+    wait_ready([new])
+    end(new)
+    keys = load_keys([old.address], 80 * KEYS, name="later")
+    end(old)
+    new.start()
+    old.native = False
+    old.config["key-load-delay"] = 200  # It answers after every 1 024 commands.
+    old.start(wait=False)
+    wait_until(lambda: f"{old.host}:{old.port}" in new.call("SWIM.STATUS", "JSON"), "the follower has found the old primary")
+    reply = command_takeover(new, "FORCE")
+    check(reply.startswith(f"ERR nothing has changed: {old.host}:{old.port} "), reply)
+    wait_until(lambda: command_takeover(new, "FORCE").startswith("OK"), "the takeover succeeds once it has loaded", 60)
+    wait_until(lambda: attempt(old, "SET", "key", "new"), "the old primary serves")
+    equal(missing_keys([old.address], keys), [], "keys that are lost")
 
 
 def test_the_replica_of_a_follower_gets_a_new_order_to_connect_after_the_takeover():

@@ -35,7 +35,7 @@ class Coordinator {
     std::function<std::string(const NodeId&)> name_of = &NodeId::hex;
     std::vector<source::NativeServer> unfollowed_servers{};
     bool awaits_topology = false;  // The source has not been read since this cutover began.
-    std::set<NodeId> loading{};    // Gossip says so. These members may be too busy to report.
+    std::set<NodeId> loading{};    // as far as gossip can tell; these members may be too busy to report
     std::string unmet_server{};    // a sentence about one that belongs to this cluster, and has not joined it
   };
   struct Output {

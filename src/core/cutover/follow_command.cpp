@@ -198,7 +198,7 @@ bool FollowCommand::step_coordinator() {
     input.source_shards.push_back(
         {uses_.following.topology()->shards[i].primary, uses_.following.topology()->shards[i].slots});
   for (const auto& node : input.members) {
-    if (local_.says(node, &NodeInfo::loads_files)) input.loading.insert(node);
+    if (view_.info(node) == nullptr || view_.info(node)->loads_files) input.loading.insert(node);
   }
   input.unmet_server = uses_.following.unmet_server_text();
   add_native_servers(input);

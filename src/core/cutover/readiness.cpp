@@ -71,9 +71,9 @@ void add_native_replicas(const LocalNode& local, const source::Topology& source,
       return endpoint_of(local.view, local.settings, member.first).is_at(replica);
     };
     if (std::ranges::none_of(local.view.members(), is_at))
-      result.missing.push_back(
-          replica +
-          " is still a replica in the source, and could become primary: restart it with this module");
+      result.missing.push_back(replica +
+                               " is still a replica in the source, and could become primary: restart it with "
+                               "this module, or shut it down if this cluster is a standby");
   }
 }
 
