@@ -3,6 +3,7 @@
 servers follow the module's primaries like replicas, and take over when these hold their writes."""
 import pytest
 
+from clusters import survives_a_loss
 from harness import Cluster, Writer, equal, load_keys, main, missing_keys, say, wait_until
 from test_follow import followed, follows, native_cluster, restart_with_module, served_here, switch, syncs
 from test_follow import wait_ready, write_while
@@ -104,6 +105,7 @@ def test_slots_are_not_handed_back_to_replicas_with_an_outdated_slot_map():
         pairs = [(cluster[0], cluster[2]), (cluster[1], cluster[3])]
         cluster.create_small(cluster[:2], [(replica, primary) for primary, replica in pairs])
         cluster.wait_replicated()
+        wait_until(lambda: all(map(survives_a_loss, cluster[:2])), "both shards have their voters")
         replicas_go_first(pairs)
         switch(cluster[0], "Next: hand the slots back", 1, "--back")
         wait_until(lambda: cluster[0].call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", cluster[1].id()), "a move")
