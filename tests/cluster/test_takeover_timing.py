@@ -6,7 +6,7 @@ import pytest
 
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
-from processes import take_port
+from processes import BUS_OFFSET, take_port
 from test_follow import ON_DISK, command_takeover, follows, list_of, restart_with_module, wait_ready
 from test_follow_safeguards import end, source_and_follower
 from test_standby import KEYS, native_source, promote_by_force, source_cluster, standby_of
@@ -93,7 +93,7 @@ def test_a_follower_is_not_ready_before_it_has_written_its_append_only_file():
 def test_a_standby_is_not_ready_before_its_servers_have_met():
     source = filled_native_source(1)
     (first,) = standby_of(source, 1)
-    config = ON_DISK | {"swim.follow": list_of(source), "cluster-port": take_port()}
+    config = ON_DISK | {"swim.follow": list_of(source), "cluster-port": take_port() + BUS_OFFSET}
     (stranger,) = Cluster(1, config=config).start()  # The two cannot guess each other's bus port.
     says(first, f"{stranger.host}:{stranger.port} has not joined this cluster yet")
     check("nothing has changed" in command_takeover(first), "the takeover is refused")
