@@ -93,7 +93,7 @@ def test_a_replica_without_the_last_writes_of_the_source_does_not_replace_a_prom
     standby, follower, replicas = shard_of(source, 3, APPEND_ONLY)
     follower.call("CONFIG", "SET", "repl-diskless-sync", "yes", "repl-diskless-sync-delay", 3600)
     write_to_a_restarted_source(source, follower)
-    wait_until(lambda: follower.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "the follower has a file again")
+    standby.wait_on_disk([follower])
     wait_until(lambda: command_takeover(follower) == "OK", "the takeover", 60)
     follower.kill()
     replicas[0].runs_longer_than(5, "a replica could have taken over")

@@ -8,7 +8,7 @@ from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_u
 from lifecycle_operator import attempt
 from processes import BUS_OFFSET, take_port
 from test_follow import ON_DISK, command_takeover, follows, list_of, restart_with_module, wait_ready
-from test_follow_safeguards import end, source_and_follower
+from test_follow_safeguards import end, source_and_follower, wait_for_log
 from test_standby import KEYS, native_source, promote_by_force, source_cluster, standby_of
 from test_standby_disasters import filled_native_source, primary_with_replicas, says
 
@@ -161,7 +161,7 @@ def test_the_old_primary_keeps_its_data_after_the_new_one_has_restarted_twice_fr
     follower.start()
     wait_until(lambda: attempt(follower, "SET", "key", "newer"), "it serves again")
     restart_with_module(source)
-    wait_until(lambda: "does not become its replica" in source.log(), "the old primary holds back")
+    wait_for_log(source, "does not become its replica")
     equal(source.call("DBSIZE"), 200, "the keys of the old primary")
 
 

@@ -29,9 +29,7 @@ const source::Shard* Safeguards::source_shard() const {
   const auto* cutover = open_cutover(local_);
   if (cutover == nullptr) return following_.followed_shard();
   if (former_owner() != nullptr || following_.topology() == nullptr) return former_owner();
-  const auto& shards = following_.topology()->shards;
-  const auto found = std::ranges::find(shards, cutover->source.primary, &source::Shard::primary);
-  return found == shards.end() ? nullptr : &*found;
+  return following_.topology()->with_primary(cutover->source.primary);
 }
 
 // An append-only file has no replication history to compare. But a source that was running at its last write has not restarted.
@@ -188,10 +186,8 @@ std::string Safeguards::why_source_is_refused() const {
   if (another_member_withholds())
     return shard->primary.text() +
            " may have restarted without its data, and a former follower has kept the earlier copy. To use "
-           "that copy, "
-           "start its server, stop the source and run SWIM.FOLLOW TAKEOVER FORCE; to discard it, run "
-           "SWIM.FOLLOW "
-           "RESYNC at the follower";
+           "that copy, start its server, stop the source and run SWIM.FOLLOW TAKEOVER FORCE; to discard it, "
+           "run SWIM.FOLLOW RESYNC at the follower";
   const auto theirs = std::to_string(shard->keys), own = std::to_string(engine_.keys);
   if (engine_.loaded_append_only && copy_.is_as_loaded())
     return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +

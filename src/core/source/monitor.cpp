@@ -54,9 +54,7 @@ std::uint64_t subscriber_count(const Reply& reply) {
   return count == nullptr || *count < 0 ? 0 : static_cast<std::uint64_t>(*count);
 }
 
-bool lacks_own_slots(const Topology& topology, const Shard& shard, std::string_view cluster_info) {
-  SlotSet listed;
-  for (const auto& node : topology.nodes) listed |= node.slots;
+bool lacks_own_slots(const Shard& shard, std::string_view cluster_info, const SlotSet& listed) {
   return !info_value(cluster_info, "cluster_slots_assigned").empty() &&
          info_number(cluster_info, "cluster_slots_assigned") + shard.slots.count() <= listed.count();
 }
@@ -188,6 +186,7 @@ void Monitor::on_cluster(const ServerAddress& server, const ServerResponse& resp
   topology.ports = outside_ports(topology.shards_reply);
   topology.nodes_text = reply_text(replies[nodes_reply]);
   topology.nodes = parse_nodes(topology.nodes_text);
+  for (const auto& node : topology.nodes) round_->listed_slots |= node.slots;
   topology.runs_module = runs_module(info);
   topology.has_atomic_migrations = has_atomic_migrations(info);
   topology.is_configured_alike = topology.runs_module && is_configured_alike(replies[settings_reply]);
@@ -237,7 +236,7 @@ void Monitor::on_primary(const ServerAddress& server, const ServerResponse& resp
         round_->topology->runs_module && response.replies.size() > 1 ? reply_text(response.replies[1]) : "";
     shard.is_resuming = info_value(cluster_info, "swim_primary_here") == "0";
     // Other servers list the slots that a primary has given up for some more seconds.
-    if (lacks_own_slots(*round_->topology, shard, cluster_info)) {
+    if (lacks_own_slots(shard, cluster_info, round_->listed_slots)) {
       shard.answers = false;
       round_->former_owners.insert(server);
     }

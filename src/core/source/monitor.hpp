@@ -64,6 +64,7 @@ class Monitor {
     std::set<ServerAddress> tried_primaries{};  // that replicas and standbys have named
     std::string sought_run_id{};  // of a standalone primary whose name in the settings is being looked for
     std::set<ServerAddress> empty_peers{};
+    SlotSet listed_slots{};                   // for any node of the topology
     std::set<ServerAddress> former_owners{};  // primaries whose slots only other servers still list
     std::vector<NativeServer> native_servers{};
     std::map<std::uint64_t, ServerAddress> in_flight{};

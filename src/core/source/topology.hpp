@@ -28,8 +28,8 @@ struct Shard {
   std::string valkey_version;
   std::string run_id;  // It changes when the primary restarts.
   bool has_append_only_file = false;
-  bool is_resuming =
-      false;  // It runs the module and does not serve. After a restart, a replica may still replace it.
+  // It runs the module and does not serve. After a restart, a replica may still replace it.
+  bool is_resuming = false;
   bool is_migrating = false;  // An atomic slot migration is under way.
 
   bool continues(std::string_view other) const {
