@@ -147,9 +147,10 @@ void Election::decide(Instant since) {
 // A file without keys may be older than the data of the lost primary, which then takes over again if it returns in time.
 bool Election::propose() {
   const bool is_empty = copy_.is_as_loaded() && engine_.keys == 0 && VSWIM_RULE(elected_empty);
+  auto records = is_empty ? uses_.restart.emptiness_record(true) : contract::Batch{};
+  if (VSWIM_RULE(missed_writes_unseen)) records.push_back(unchanged_served_record(local_));
   return uses_.proposer.propose(
-      local_.self(), [this](const auto& done) { on_proposed(done); },
-      is_empty ? uses_.restart.emptiness_record(true) : contract::Batch{});
+      local_.self(), [this](const auto& done) { on_proposed(done); }, std::move(records));
 }
 
 void Election::on_proposed(const contract::Completed& done) {

@@ -95,4 +95,9 @@ bool has_missed_writes(const LocalNode& local) {
          !replacement_of(local, *local.view.member(named->node));
 }
 
+contract::Write unchanged_served_record(const LocalNode& local) {
+  const DataVersion& served = local.log.served();
+  return local.log_write(served_key, served.known() ? std::optional(version_text(served)) : std::nullopt);
+}
+
 }  // namespace vswim::core

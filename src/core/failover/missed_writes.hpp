@@ -44,5 +44,8 @@ class MissedWrites : Component {
 bool is_known_outdated(const LocalNode& local);
 // The same, if that primary may still come back with its files.
 bool has_missed_writes(const LocalNode& local);
+// A replica that has just returned may have seen only a part of the log. With this write in its proposal, it is not elected unless
+// it has seen the latest record.
+contract::Write unchanged_served_record(const LocalNode& local);
 
 }  // namespace vswim::core
