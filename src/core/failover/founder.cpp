@@ -92,17 +92,16 @@ void Founder::record(const Founding& founding) {
   uses_.restart.delay_proposals(settings_.lease_ttl);
 }
 
+// The record is missing if the previous process ended before it, or if a concurrent takeover wrote the same register first.
+void Founder::repeat_missing_record() {
+  const auto intent = intent_of(local_, local_.self());
+  const bool is_unrecorded = local_.only_member() && local_.lineage.founding(local_.shard()) == nullptr;
+  if (intent && intent->of != local_.shard() && is_unrecorded && VSWIM_RULE(takeover_intent)) record(*intent);
+}
+
 // The previous process may have ended at any step of a takeover.
 void Founder::resume_after_restart() {
-  if (has_resumed_ || !local_.leased() || !uses_.restart.may_propose()) return;
-  if (!log_.primaryship()) {
-    const auto intent = intent_of(local_, local_.self());
-    const bool is_unrecorded = local_.only_member() && local_.lineage.founding(local_.shard()) == nullptr;
-    if (intent && intent->of != local_.shard() && is_unrecorded && VSWIM_RULE(takeover_intent))
-      record(*intent);
-    return;
-  }
-  has_resumed_ = true;
+  if (std::exchange(has_resumed_, true)) return;
   gossip_.delete_register(intent_key(local_.self()));
   // The servers of the old shard join when they know the primary, which has to compare its data with theirs before it serves.
   const auto key = key_text(ShardPrimaryKey{local_.shard()});
@@ -131,7 +130,8 @@ bool Founder::await_lost_successor() {
 }
 
 void Founder::name_first_primary() {
-  resume_after_restart();
+  if (local_.leased() && uses_.restart.may_propose())
+    log_.primaryship() ? resume_after_restart() : repeat_missing_record();
   if (log_.primaryship() || !local_.leased() || local_.is_stopping() || !local_.only_member()) return;
   if (!uses_.restart.may_propose()) return;
   contract::Batch inherited;

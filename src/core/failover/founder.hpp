@@ -35,6 +35,7 @@ class Founder : Component {
  private:
   std::optional<status::Event> loss_by_joining(const ShardId& winner) const;
   void record(const Founding& founding);
+  void repeat_missing_record();
   void resume_after_restart();
   bool await_lost_successor();
   bool has_just_answered(const ShardId& shard);

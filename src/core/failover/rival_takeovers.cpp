@@ -33,6 +33,15 @@ bool may_have_running_member(const LocalNode& local, const ShardId& shard) {
   });
 }
 
+// The record of a founding may arrive before the news that its founder has left the old shard.
+bool may_have_unseen_founder(const LocalNode& local, const ShardId& shard, const ShardId& old) {
+  const auto is_running = [&](const NodeId& node) {
+    return node != local.self() && local.view.member(node)->health == contract::Health::ok;
+  };
+  return local.view.members_of(shard).empty() &&
+         std::ranges::any_of(local.view.members_of(old), is_running) && VSWIM_RULE(takeover_unseen_founder);
+}
+
 }  // namespace
 
 std::string intent_key(const NodeId& node) { return "takeover-by:" + node.hex(); }
@@ -63,8 +72,8 @@ std::uint32_t next_attempt(const LocalNode& local, const ShardId& old) {
   std::uint32_t attempt = 0;
   const auto live = live_takeovers(local);
   for (const auto& shard : local.lineage.takeovers_of(old)) {
-    const bool is_concurrent =
-        live.contains(shard) && !has_published_primary(local, shard) && VSWIM_RULE(takeover_same_attempt);
+    const bool is_concurrent = (live.contains(shard) || may_have_unseen_founder(local, shard, old)) &&
+                               !has_published_primary(local, shard) && VSWIM_RULE(takeover_same_attempt);
     attempt = std::max(attempt, local.lineage.founding(shard)->attempt + (is_concurrent ? 0 : 1));
   }
   return attempt;
