@@ -236,4 +236,11 @@ class Core {
   std::unique_ptr<State> state_;
 };
 
+// Core's reaction to these events depends on the current replication offset, so a host reports the engine's state first.
+inline bool needs_fresh_report(const contract::Event& event) {
+  return std::holds_alternative<contract::ReceivedFromCore>(event) ||
+         std::holds_alternative<contract::Completed>(event) ||
+         std::holds_alternative<contract::MembershipChanged>(event);
+}
+
 }  // namespace vswim::core

@@ -273,13 +273,7 @@ void Host::feed_core(Instant now) {
   }
   // Before the events: a report that one of them makes Core ask for follows the actions that come with it.
   const auto events = node_->drain_events();
-  // What another Core asks, what follows a log write, and what a replica of a lost primary says is about the
-  // offset of this moment.
-  const bool fresh = std::any_of(events.begin(), events.end(), [](const contract::Event& event) {
-    return std::holds_alternative<contract::ReceivedFromCore>(event) ||
-           std::holds_alternative<contract::Completed>(event) ||
-           std::holds_alternative<contract::MembershipChanged>(event);
-  });
+  const bool fresh = std::ranges::any_of(events, core::needs_fresh_report);
   const auto answers = outside_.take_answers();
   if ((report_wanted_ || reported_.has_unsynced_imports || fresh || !answers.empty()) && actions_.empty())
     report_engine(now);

@@ -88,6 +88,7 @@ void Node::on_event(Instant now, const contract::Event& event, Duration waited) 
   if (const auto* completed = std::get_if<contract::Completed>(&event)) {
     if (completes_own(*completed)) return;
   }
+  if (core::needs_fresh_report(event)) report_engine(now, true);
   const auto* heartbeat = std::get_if<contract::Heartbeat>(&event);
   if (heartbeat != nullptr && !VSWIM_RULE(l6)) {  // the lease was queued as a duration
     core_->on_event(now, contract::Heartbeat{heartbeat->deadline + waited, heartbeat->lease});
