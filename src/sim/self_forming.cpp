@@ -186,7 +186,8 @@ class Forming {
     pass(seconds(10));
     if (!expect("the cluster does not need drained servers")) return;
     for (const auto node : away_) forgotten_.insert(cluster_.node(node).id());
-    expect("drained servers that have ended are forgotten");
+    // If most of its probes fail, SWIM waits 8 s between them. A server's turn may not come until the end of the next round.
+    expect("drained servers that have ended are forgotten", seconds(8) * 2 * std::ssize(away_));
   }
 
   void restart_one_soon() {
@@ -206,8 +207,8 @@ class Forming {
            std::ranges::none_of(cluster_.node(index).membership().members, shares_its_shard);
   }
 
-  bool expect(const std::string& what) {
-    const auto end = cluster_.now() + patience + world_.lease_ttl * 20;
+  bool expect(const std::string& what, Duration detection_time = {}) {
+    const auto end = cluster_.now() + patience + detection_time + world_.lease_ttl * 20;
     while (!whole() && cluster_.now() < end) pass(seconds(1));
     made_whole_ = whole();
     if (!made_whole_)
