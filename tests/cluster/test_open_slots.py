@@ -254,6 +254,25 @@ def test_the_state_of_an_open_slot_survives_both_primaries():
     side.cluster.end()
 
 
+def test_target_serves_redirected_clients_while_the_import_ends():
+    """Otherwise the source and the target redirect a client to each other, until its library gives up."""
+    source, target, *replicas = cluster = Cluster(4).start()
+    cluster.create_small([source, target], list(zip(replicas, (source, target))))
+    for slot in range(20):
+        key = "{" + tag_of(slot) + "}"
+        target.call("CLUSTER", "SETSLOT", slot, "IMPORTING", source.id())
+        source.call("CLUSTER", "SETSLOT", slot, "MIGRATING", target.id())
+        client, operator = target.connect(), target.connect()
+        requests = [("ASKING",), ("SET", key, "v"), ("ASKING",), ("MULTI",), ("GET", key), ("EXEC",)]
+        operator.send(("CLUSTER", "SETSLOT", slot, "NODE", target.id()))
+        while not operator.answers_within(0):
+            equal(client.pipeline(requests), ["OK", "OK", "OK", "OK", "QUEUED", ["v"]], f"replies for slot {slot}")
+        equal(operator.read(), "OK", "SETSLOT NODE")
+        client.close()
+        operator.close()
+    cluster.end()
+
+
 @pytest.mark.module_only("the module's own promise")
 def test_a_slot_with_keys_is_not_given_away():
     """Native mode lets the target take it and the source then deletes the keys."""

@@ -66,7 +66,9 @@ Decision decide(const RoutingTable& table, const RouteQuery& query, Instant now)
   }
   if (table.mode[query.slot] == SlotMode::importing && query.asking && replica_reads(table, query))
     return Decision::serve;
-  if (owner == table.own_route) return decide_own(table, query, now);
+  // At the end of an import, the source would answer a MOVED with another ASK.
+  const bool follows_ask = query.asking && table.settling[query.slot];
+  if (owner == table.own_route || follows_ask) return decide_own(table, query, now);
   return table.routes[owner].known ? Decision::moved : Decision::clusterdown;
 }
 
