@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """A takeover loses no write when it comes too early, or when servers restart in the middle of it or right after it."""
+import secrets
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -92,8 +93,9 @@ def test_a_follower_is_not_ready_before_it_has_written_its_append_only_file():
 
 def test_a_standby_is_not_ready_before_its_servers_have_met():
     source = filled_native_source(1)
-    (first,) = standby_of(source, 1)
-    config = ON_DISK | {"swim.follow": list_of(source), "cluster-port": take_port() + BUS_OFFSET}
+    secret = {"swim.secret": secrets.token_hex(32)}  # A wrong guess of a bus port may hit a server of another test.
+    (first,) = standby_of(source, 1, secret)
+    config = ON_DISK | secret | {"swim.follow": list_of(source), "cluster-port": take_port() + BUS_OFFSET}
     (stranger,) = Cluster(1, config=config).start()  # The two cannot guess each other's bus port.
     says(first, f"{stranger.host}:{stranger.port} has not joined this cluster yet")
     check("nothing has changed" in command_takeover(first), "the takeover is refused")
