@@ -15,6 +15,7 @@ from resp import RespError, tag_of  # noqa: E402
 from sidecars import Sidecar, kill_container, wait_attached  # noqa: E402
 
 BOOT_S = 1.5  # the others ask for a machine's address once a second, and then deliver what they had kept for it
+HAND_OVER_S = 0.3  # A server passes new connections to its sidecar every 0.1 s.
 
 CGROUPS = pathlib.Path("/sys/fs/cgroup")
 LIMITS = ("memory.limit_in_bytes", "memory.max")  # cgroup v1, v2
@@ -107,6 +108,7 @@ def kill(cluster, victims, slots):
 
 def kill_all_processes(cluster, victims, slots):
     wait_attached(*(victim for victim in victims if victim.sidecars and not victim.native))
+    time.sleep(HAND_OVER_S)
     kill_container(*victims)
 
 

@@ -32,7 +32,7 @@ COMMANDS = {
         f"bench/failover.py --count 4 {NATIVE} --native-count 1 --causes half,save,oom,crash,term,stop,isolate,power",
     "failover_steps": "bench/failover_steps.py --count 20",
     "failover_sidecar": "bench/failover.py --causes container,sidecar --count 5",
-    "failover_sidecar_large": "bench/failover.py --causes container,sidecar --count 2 --heap-mb 4096",
+    "failover_sidecar_large": "bench/failover.py --causes container,sidecar --count 4 --heap-mb 4096",
     "failover_adaptive": "bench/failover.py --adaptive-lease --causes power --count 4 --patience-ms 50",
     "fault_effects": "bench/fault_effects.py",
     "native": "bench/native.py --sizes 30,100 --idle 20 --kills 2",
