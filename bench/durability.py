@@ -13,6 +13,7 @@ writer, and its numbers rise: so those are all reads that are not linearizable. 
 `confirmed` loses something.
 """
 import argparse
+import contextlib
 import json
 import os
 import pathlib
@@ -21,6 +22,7 @@ import subprocess
 import sys
 import threading
 import time
+from typing import Callable
 
 from failover import machine
 
@@ -56,9 +58,12 @@ class MovingRound(Round):
         return self
 
     def present_primary(self, members):
+        """The thread that moves slots must not share the connection that a server object keeps for the main thread."""
         for server in members:
-            if server.alive() and not server.stopped and "master" in server.replication()["role"]:
-                return server.address, server.id()
+            if server.alive() and not server.stopped:
+                with contextlib.closing(server.connect()) as client:
+                    if "role:master" in client.call("INFO", "replication"):
+                        return server.address, client.call("CLUSTER", "MYID")
         raise LookupError("no primary")
 
     def move(self, here, there):
@@ -118,6 +123,22 @@ class MovingRound(Round):
         client.close()
 
 
+def inject(fault: Callable[..., None], this: Round, network: Network, rng: random.Random) -> bool:
+    """Returns False if a native cluster did not replace its primary. The fault is then undone, so that the run can go on."""
+    try:
+        fault(this, network, rng)
+    except AssertionError as problem:
+        if not NATIVE:
+            raise
+        print(f"  {problem}", file=sys.stderr)
+        network.heal()
+        for server in network:
+            if not server.alive():
+                server.start()
+        return False
+    return True
+
+
 def play(options, way):
     """One line of JSON: the sums of all rounds."""
     rng = random.Random(options.seed)
@@ -133,8 +154,8 @@ def play(options, way):
         for number, fault in enumerate(chosen, 1):
             this = MovingRound(network, rng.choice(network.shards()), rng, **crowd).start()
             time.sleep(rng.random() * 0.5)
-            fault(this, network, rng)
-            result = this.finish()
+            has_failed_over = inject(fault, this, network, rng)
+            result = this.finish() | {"without_failover": int(not has_failed_over)}
             total = {name: total.get(name, 0) + value for name, value in result.items()}
             print(f"{options.server} {way} {number}/{len(chosen)} {fault.__name__}: {result}", file=sys.stderr, flush=True)
     print(json.dumps({"server": options.server, "way": way, "rounds": len(chosen), **total}))
@@ -157,8 +178,7 @@ def main():
     for server in options.server.split(","):
         for way in options.ways.split(","):
             environment = os.environ | {"VSWIM_SERVER_VERSION": server, "VSWIM_MODULE": str(MODULE)}
-            if way == "plain":
-                environment["NATIVE"] = "1"
+            environment["VSWIM_NATIVE"] = str(int(way == "plain"))
             command = [sys.executable, __file__, "--play", way, "--server", server]
             command += [f"--{name}={getattr(options, name)}" for name in NUMBERS]
             played = subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True, check=True)
