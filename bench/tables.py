@@ -43,7 +43,8 @@ def spaced(number):
 
 def short(number):
     """With two digits that count, and all before the point."""
-    digits = 0 if number >= 10 else 1 if number >= 1 else 2 if number >= 0.1 else 3
+    rounded = float(f"{number:.2g}")
+    digits = 0 if rounded >= 10 else 1 if rounded >= 1 else 2 if rounded >= 0.1 else 3
     return f"{number:.{digits}f}"
 
 
@@ -163,11 +164,9 @@ def confirmed():
 
 
 def durability():
-    rows = [
-        [WAYS[run["way"]], *(spaced(run[key]) for key in ("acknowledged", "lost", "confirmed", "lost_confirmed"))]
-        for run in results("durability")["runs"]
-    ]
-    return table(["mode", "acknowledged writes", "lost", "confirmed by WAIT 1", "lost"], *rows)
+    keys = ("acknowledged", "lost", "confirmed", "lost_confirmed", "without_failover")
+    rows = [[WAYS[run["way"]], *(spaced(run[key]) for key in keys)] for run in results("durability")["runs"]]
+    return table(["mode", "acknowledged writes", "lost", "confirmed by WAIT 1", "lost", "failovers missing after 60 s"], *rows)
 
 
 def servers():
