@@ -36,7 +36,8 @@ PARTS = (
     Part("separate", "release", "unit tests, with each file compiled separately", "unit", ("all",), "separate"),
     Part("asan-servers", "release", "every server test under ASan", "cluster", ("label_cluster",), "asan", servers=True),
     Part("compat", "release", "client libraries and Valkey's own test suites", "compat", ("valkey_swim",)),
-    Part("platforms", "release", "the packages on systemd, Docker and Kubernetes", "platforms", ("valkey_swim",)),
+    Part("platforms", "release", "the packages on systemd, Docker and Kubernetes", "platforms",
+         ("valkey_swim", "valkey-swim-keeper")),
     Part("fuzz", "release", "libFuzzer on every parser", "libfuzzer"),
     Part("tidy", None, "clang-tidy on all of src/, old code included", "tidy"),
 )
