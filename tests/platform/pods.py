@@ -87,7 +87,8 @@ class Pods(Deployment):
         old = {pod: self.container(pod) for pod in names}
         pids = " ".join(self.server_pid(pod) for pod in names)
         self.machine.run(f"kill -STOP $(for pid in {pids}; do pgrep --ns $pid --nslist pid; done)")
-        self.kubectl(f"delete pods --grace-period 1 {' '.join(names)}")
+        # kubectl 1.34 can wait forever if one of several pods is recreated quickly (Kubernetes issue 135562).
+        self.kubectl(f"delete pods --grace-period 1 --wait=false {' '.join(names)}")
         for pod in names:
             self.wait_for_another(pod, old[pod])
 
