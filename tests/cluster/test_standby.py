@@ -251,7 +251,7 @@ def test_an_old_fence_spares_the_cluster_that_has_taken_over_since():
     first = source_cluster(1, replicas=2)
     first.wait_replicated()
     second = standby_of(first, 1)
-    first[0].call("SAVE")
+    first[0].save()
     first.kill()
     promote_by_force(second)
     for server in first[:2]:
