@@ -29,8 +29,14 @@ endfunction()
 # In objects of their own: only what is linked with --wrap may take them.
 set_source_files_properties(${PROJECT_SOURCE_DIR}/src/runtime/own_memory.cpp ${PROJECT_SOURCE_DIR}/src/runtime/own_unwinding.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-vswim_shared(valkey_swim module.map module runtime)
-target_link_options(valkey_swim PRIVATE -Wl,-z,nodelete) # the server closes it before its process ends (src/module/entry.cpp)
+
+function(vswim_module name)
+  vswim_shared(${name} module.map module runtime)
+  target_link_options(${name} PRIVATE -Wl,-z,nodelete # the server closes it before its process ends (src/module/entry.cpp)
+                      -Wl,--wrap=__cxa_atexit) # src/module/no_static_destructors.cpp
+endfunction()
+
+vswim_module(valkey_swim)
 vswim_shared(valkey_swim_provider provider.map runtime)
 
 # The keeper as a program of its own. Like the module, it needs only libc where it runs.

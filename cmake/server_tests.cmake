@@ -1,8 +1,8 @@
 # The tests with real servers (tests/cluster), and the modules and libraries that they load.
 
-# trace_module records when commands run, and the other modules stand for those of third parties. sick_disk and stepped_clock are
-# preloaded into servers whose disk fails or whose wall clock is set.
-foreach(helper trace_module other_module search_module unusual_module sick_disk stepped_clock)
+# trace_module records when commands run, and the other modules stand for those of third parties. sick_disk, stepped_clock and
+# slow_exit are preloaded into servers whose disk fails, whose wall clock is set, or whose exit takes long.
+foreach(helper trace_module other_module search_module unusual_module sick_disk stepped_clock slow_exit)
   add_library(${helper} MODULE ${PROJECT_SOURCE_DIR}/tests/cluster/helpers/${helper}.cpp)
   set_target_properties(${helper} PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${PROJECT_BINARY_DIR})
   add_dependencies(label_cluster ${helper})
@@ -31,8 +31,7 @@ endforeach()
 add_library(vswim_next_minor OBJECT ${next_minor_sources})
 target_compile_definitions(vswim_next_minor PRIVATE VSWIM_NEXT_MINOR=1)
 target_link_libraries(vswim_next_minor PUBLIC vswim_wire vswim_core)
-vswim_shared(valkey_swim_next module.map module runtime)
-target_link_options(valkey_swim_next PRIVATE -Wl,-z,nodelete)
+vswim_module(valkey_swim_next)
 target_sources(valkey_swim_next PRIVATE $<TARGET_OBJECTS:vswim_next_minor>)
 
 # A stock server can load a module that has a sanitizer only if the sanitizer's library is preloaded.

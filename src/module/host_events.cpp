@@ -252,6 +252,7 @@ void Host::shutting_down() {
   if (graceful_.state() == GracefulEnd::State::running && !serves) give_vote_away();
   node_->stop(false);
   node_.reset();
+  outside_.stop();  // Its threads may use OpenSSL, which frees its global state when the process exits.
   ended_ = true;
 }
 

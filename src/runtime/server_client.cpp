@@ -1,10 +1,14 @@
 #include "runtime/server_client.hpp"
 
+#include <deque>
+#include <map>
 #include <memory>
+#include <thread>
 #include <utility>
 
 #include "core/protocol/writer.hpp"
 #include "core/source/redis_6.hpp"
+#include "runtime/asio_config.hpp"
 #include "runtime/node.hpp"
 #include "runtime/server_connection.hpp"
 #include "runtime/thread_signals.hpp"
@@ -89,24 +93,40 @@ core::ServerResponse carry(asio::io_context& context, Connections& connections,
 
 }  // namespace
 
-ServerClient::~ServerClient() {
+struct ServerClient::Lane {
+  std::deque<Asked> waiting;
+  asio::io_context context{1};
+  std::thread thread;
+};
+
+ServerClient::ServerClient(std::function<void()> wake) : wake_(std::move(wake)) {}
+
+ServerClient::~ServerClient() { stop(); }
+
+void ServerClient::stop() {
   {
     const std::lock_guard lock(mutex_);
     ends_ = true;
   }
   changed_.notify_all();
-  for (Lane& lane : lanes_) {
-    if (lane.thread.joinable()) lane.thread.join();
+  for (auto& lane : lanes_) {
+    if (!lane) continue;
+    lane->context.stop();
+    lane->thread.join();
+    lane.reset();
   }
 }
 
 void ServerClient::ask(core::ServerRequest question, const Credentials& credentials) {
-  Lane& lane = lanes_.at(static_cast<std::size_t>(question.lane));
+  auto& lane = lanes_.at(static_cast<std::size_t>(question.lane));
+  if (!lane) {
+    lane = std::make_unique<Lane>();
+    lane->thread = start_quiet_thread("swim-outside", [this, own = lane.get()] { run(*own); });
+  }
   {
     const std::lock_guard lock(mutex_);
-    lane.waiting.push_back({std::move(question), credentials});
+    lane->waiting.push_back({std::move(question), credentials});
   }
-  if (!lane.thread.joinable()) lane.thread = start_quiet_thread("swim-outside", [this, &lane] { run(lane); });
   changed_.notify_all();
 }
 
@@ -124,7 +144,7 @@ std::vector<core::ServerResponse> ServerClient::take_answers() {
 }
 
 void ServerClient::run(Lane& lane) {
-  asio::io_context context{1};
+  const auto guard = asio::make_work_guard(lane.context);
   Connections connections;
   Credentials used;
   std::unique_lock lock(mutex_);
@@ -136,7 +156,7 @@ void ServerClient::run(Lane& lane) {
     lock.unlock();
     if (used != asked.credentials) connections.clear();
     used = asked.credentials;
-    answered(carry(context, connections, asked.question, asked.credentials));
+    answered(carry(lane.context, connections, asked.question, asked.credentials));
     lock.lock();
   }
 }

@@ -5,13 +5,11 @@
 
 #include <array>
 #include <condition_variable>
-#include <deque>
 #include <functional>
-#include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "core/source/requests.hpp"
@@ -22,7 +20,7 @@ namespace vswim::runtime {
 class ServerClient {
  public:
   // `wake`, from any thread: there is an answer.
-  explicit ServerClient(std::function<void()> wake) : wake_(std::move(wake)) {}
+  explicit ServerClient(std::function<void()> wake);
   ~ServerClient();
   ServerClient(const ServerClient&) = delete;
   ServerClient& operator=(const ServerClient&) = delete;
@@ -36,22 +34,21 @@ class ServerClient {
   void ask(core::ServerRequest question, const Credentials& credentials);
   void answered(core::ServerResponse answer);  // by somebody else
   std::vector<core::ServerResponse> take_answers();
+  // Abandons all requests and joins the threads. Only a name lookup that is in progress delays this.
+  void stop();
 
  private:
   struct Asked {
     core::ServerRequest question;
     Credentials credentials;
   };
-  struct Lane {
-    std::deque<Asked> waiting;
-    std::thread thread;
-  };
+  struct Lane;
   void run(Lane& lane);
 
   std::function<void()> wake_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::array<Lane, static_cast<std::size_t>(core::ServerRequest::Lane::local)> lanes_;
+  std::array<std::unique_ptr<Lane>, static_cast<std::size_t>(core::ServerRequest::Lane::local)> lanes_;
   std::vector<core::ServerResponse> answers_;
   bool ends_ = false;
 };

@@ -29,16 +29,17 @@ Transfer plain(std::size_t bytes, const asio::error_code& error, short wait) {
 
 }  // namespace
 
-// Starts one operation, and cancels it at the deadline.
+// Starts one operation, and cancels it at the deadline. A stopped context never runs the handler.
 template <class Start>
 asio::error_code ServerConnection::await(Instant deadline, Start start) {
   std::optional<asio::error_code> outcome;
   start([&outcome](const asio::error_code& error) { outcome = error; });
-  context_.restart();
-  context_.run_for(std::chrono::nanoseconds((deadline - instant_now()).ns));
+  const auto limit =
+      std::chrono::steady_clock::now() + std::chrono::nanoseconds((deadline - instant_now()).ns);
+  while (!outcome && context_.run_one_until(limit) > 0) continue;
   if (outcome) return *outcome;
   socket_.reset();
-  context_.run();
+  while (!outcome && context_.run_one() > 0) continue;
   return asio::error::operation_aborted;
 }
 

@@ -19,7 +19,7 @@ namespace vswim::runtime {
 
 class ServerConnection {
  public:
-  // Only the calling thread may run the context.
+  // The context needs a work guard, and only the calling thread may run it. Once it is stopped, no call waits any longer.
   explicit ServerConnection(asio::io_context& context) : context_(context) {}
 
   bool open(const core::ServerAddress& to, const std::optional<TlsSettings>& tls, Instant deadline);

@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """The server ends in order: SHUTDOWN, SHUTDOWN NOW, SIGTERM, SIGINT; and a failed save keeps it."""
+import pathlib
 import signal
+import socket
 
 import pytest
 
 from harness import check, equal, main, wait_until
-from expect import check_error
+from expect import HOST, MODULE, check_error
 from single_node import SingleNode, serve_all_slots
 
 pytestmark = pytest.mark.also_on("8")
@@ -58,6 +60,42 @@ def test_shutdown_safe_is_refused_at_a_primary_with_slots():
             wait_until(lambda: server.log().count("not shutting down") == count and server.call("SET", "a", 1), "it keeps serving")
         server.call("CONFIG", "SET", "shutdown-on-sigterm", "safe force")
         ends(server, "SIGTERM with force", server.terminate)
+
+
+@pytest.fixture
+def follower_with_slow_exit():
+    """Yields a server that waits at the end of exit(), and the listening socket of its source, which never answers."""
+    with socket.create_server((HOST, 0)) as source:
+        source.settimeout(30)
+        server = SingleNode({"swim.follow": f"{HOST}:{source.getsockname()[1]}", "appendonly": "yes"})
+        server.preloads.append(MODULE.parent / "slow_exit.so")
+        with server:
+            yield server, source
+
+
+def test_no_connection_to_a_source_outlives_a_shutdown(follower_with_slow_exit):
+    server, source = follower_with_slow_exit
+    with source.accept()[0]:
+        server.terminate()
+        wait_until((server.folder / "exiting").exists, "the server calls exit()")
+        threads = [path.read_text().strip() for path in pathlib.Path(f"/proc/{server.pid}/task").glob("*/comm")]
+        check("swim-outside" not in threads, f"the thread that asks the source still runs: {threads}")
+        ends(server, "SIGTERM", (server.folder / "exiting").unlink)
+
+
+def test_the_threads_of_the_module_do_not_crash_an_exit_that_it_is_not_told_of(follower_with_slow_exit):
+    """The build with UBSan also reports the use of a destroyed object that happens not to crash."""
+    server, source = follower_with_slow_exit
+    for manifest in server.folder.glob("appendonlydir/*.manifest"):
+        manifest.write_text("damaged\n")
+    with source.accept()[0] as connection:
+        server.connect().send(["DEBUG", "LOADAOF"])
+        wait_until((server.folder / "exiting").exists, "the server calls exit()")
+        connection.shutdown(socket.SHUT_WR)
+        while connection.recv(4096):  # The thread that asks the source closes the connection when it has handled its end.
+            pass
+    (server.folder / "exiting").unlink()
+    equal(server.wait_exit(), 1, "the exit code")
 
 
 if __name__ == "__main__":
