@@ -158,6 +158,8 @@ struct Member {
   Health health = Health::ok;
   Instant suspected_at{};  // when health left ok; 0 when ok (CLUSTER NODES ping-sent)
   Instant heard_at{};      // last proof of life; 0: none yet (CLUSTER NODES pong-recv)
+  // SWIM considers it alive. Its shard still marks it as failed if its main thread is too busy to keep a lease.
+  bool answers_probes = false;
   bool operator==(const Member&) const = default;
 };
 struct MembershipChanged {  // the whole view, myself included, pushed at every change

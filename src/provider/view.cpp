@@ -24,13 +24,14 @@ bool down(swim::Status status) { return status == swim::Status::dead || status =
 
 // Of what is told of a member, proofs of life aside, and of those before it.
 std::uint64_t digest_of(const contract::Member& member, std::uint64_t before) {
-  std::array<char, 20 + 20 + 16 + 3> bytes;  // of every member at every view: no allocation
+  std::array<char, 20 + 20 + 16 + 4> bytes;  // of every member at every view: no allocation
   auto at = std::copy(member.id.bytes.begin(), member.id.bytes.end(), bytes.begin());
   at = std::copy(member.shard.bytes.begin(), member.shard.bytes.end(), at);
   at = std::copy(member.address.ip.begin(), member.address.ip.end(), at);
   *at++ = static_cast<char>(member.address.port >> 8);
   *at++ = static_cast<char>(member.address.port & 0xff);
-  *at = static_cast<char>(member.health);
+  *at++ = static_cast<char>(member.health);
+  *at = static_cast<char>(member.answers_probes);
   return hash64({bytes.data(), bytes.size()}, before);
 }
 }  // namespace
@@ -95,6 +96,7 @@ void Provider::State::publish_view(Instant now, const std::vector<swim::MemberVi
     member.health = health_of(now, view);
     member.suspected_at = member.health == contract::Health::ok ? Instant{} : view.changed_at;
     member.heard_at = std::max(view.heard_at, Instant{});  // known from the disk only: never
+    member.answers_probes = view.record.status == swim::Status::alive && !has_died(view.record);
     members.push_back(member);
   }
   std::uint64_t digest = 0;

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """When a follower and its replicas have different copies, the newest one survives a failover and a promotion."""
+import json
 import shutil
 
 import pytest
@@ -38,11 +39,16 @@ def write_to_a_restarted_source(source, follower):
     source.keys["last"] = "write"
 
 
+def refusal_of_force(server):
+    reply = command_takeover(server, "FORCE")
+    check(not reply.startswith("OK"), f"an older copy has been promoted: {reply}")
+    return reply
+
+
 def promote_named_copy(newest, asked):
     """Follows the advice of a forced promotion that is refused because of the newest copy."""
     def names_it():
-        reply = command_takeover(asked, "FORCE")
-        check(not reply.startswith("OK"), f"an older copy has been promoted: {reply}")
+        reply = refusal_of_force(asked)
         return f"{HOST}:{newest.port} " in reply and "has a newer copy" in reply
 
     wait_until(names_it, "the reply names the newest copy")
@@ -79,13 +85,38 @@ def test_a_forced_promotion_names_a_returning_follower_that_has_a_later_history(
     equal(missing_keys([former.address], keys), [], "keys that are lost")
 
 
+def wait_for_status_of(server, observer, **expected):
+    def matches():
+        nodes = [node for shard in json.loads(observer.call("SWIM.STATUS", "JSON"))["shards"] for node in shard["nodes"]]
+        return any(node["address"] == f"{HOST}:{server.port}" and expected.items() <= node.items() for node in nodes)
+
+    wait_until(matches, f"{observer} says of {server}: {expected}", 60)
+
+
+def check_that_force_waits_for(server, asked):
+    reply = refusal_of_force(asked)
+    check(reply.startswith(f"ERR nothing has changed: {HOST}:{server.port} ") and "is still starting" in reply, reply)
+
+
 def test_a_forced_promotion_is_refused_while_a_server_loads_its_files():
     _, former, successor = replace_follower_by_outdated_replica()
     former.config |= {"key-load-delay": 50_000, "loading-process-events-interval-bytes": 1024}
     former.start(wait=False)
-    wait_until(lambda: '"loading":true' in successor.call("SWIM.STATUS", "JSON"), "the successor knows that it loads")
-    reply = command_takeover(successor, "FORCE")
-    check(reply.startswith(f"ERR nothing has changed: {HOST}:{former.port} ") and "is still starting" in reply, reply)
+    wait_for_status_of(former, successor, loading=True)
+    check_that_force_waits_for(former, successor)
+
+
+def test_a_forced_promotion_is_refused_while_the_server_with_the_newest_copy_is_busy():
+    _, former, successor = replace_follower_by_outdated_replica()
+    former.start()
+    wait_for_status_of(former, successor, health="ok", answers=True)
+    former.connect().send(["DEBUG", "SLEEP", 600])
+    wait_for_status_of(former, successor, answers=False)
+    check_that_force_waits_for(former, successor)
+    wait_for_status_of(former, successor, health="failed")
+    check_that_force_waits_for(former, successor)
+    former.kill()
+    wait_until(lambda: command_takeover(successor, "FORCE").startswith("OK"), "the promotion succeeds without that server", 60)
 
 
 def test_a_replica_without_the_last_writes_of_the_source_does_not_replace_a_promoted_follower():

@@ -40,10 +40,10 @@ std::string doubt_text(const std::string& successor, const std::string& other) {
 // It is empty unless a running server may have the newest copy, and cannot offer it yet.
 std::string unknown_copy_text(const Reports& reports, const Coordinator::Input& in) {
   for (const auto& node : in.members) {
-    if (reports.contains(node) ? reports.at(node).is_starting : in.loading.contains(node))
+    if (reports.contains(node) ? reports.at(node).is_starting : in.running.contains(node))
       return in.name_of(node) +
-             " is still starting, and may have the newest copy. Repeat this command when it has loaded its "
-             "files, or stop that server";
+             " is still starting or is too busy to answer, and may have the newest copy. Repeat this command "
+             "when it is ready, or stop that server";
   }
   return in.unmet_server;
 }

@@ -26,7 +26,7 @@ class Coordinator {
  public:
   struct Input {
     Instant now;
-    std::vector<NodeId> members;  // that have not failed
+    std::vector<NodeId> members;  // including the failed ones, which may have restarted a moment ago
     SlotSet unserved;             // These slots have no owner in this cluster yet.
     std::vector<FollowedShard> source_shards;
     std::function<std::string(const Reports&)>
@@ -35,7 +35,7 @@ class Coordinator {
     std::function<std::string(const NodeId&)> name_of = &NodeId::hex;
     std::vector<source::NativeServer> unfollowed_servers{};
     bool awaits_topology = false;  // The source has not been read since this cutover began.
-    std::set<NodeId> loading{};    // as far as gossip can tell; these members may be too busy to report
+    std::set<NodeId> running{};    // A forced cutover does not go ahead without the reports of these members.
     std::string unmet_server{};    // a sentence about one that belongs to this cluster, and has not joined it
   };
   struct Output {

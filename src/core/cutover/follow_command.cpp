@@ -1,6 +1,7 @@
 #include "core/cutover/follow_command.hpp"
 
 #include "base/joined.hpp"
+#include "base/mutation.hpp"
 #include "base/text.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/source_records.hpp"
@@ -16,6 +17,13 @@ std::vector<NodeId> live_members(const LocalNode& local) {
     if (member.health != contract::Health::fail) nodes.push_back(id);
   }
   return nodes;
+}
+
+// A server may have the newest copy although its main thread is too busy to report, and although that has cost it its lease.
+bool is_running(const ClusterView& view, const contract::Member& member) {
+  if (member.answers_probes && VSWIM_RULE(cutover_awaits_busy_server)) return true;
+  const auto* info = view.info(member.id);
+  return member.health != contract::Health::fail && (info == nullptr || info->loads_files);
 }
 
 Reply reply_of(const Coordinator::Outcome& outcome) {
@@ -184,11 +192,10 @@ void FollowCommand::add_native_servers(Coordinator::Input& input) {
 bool FollowCommand::step_coordinator() {
   auto& coordinator = coordinator_;
   if (!coordinator || coordinator->outcome() != nullptr) return false;
-  Coordinator::Input input{
-      now_, live_members(local_), unserved_slots(local_), {}, [&](const Reports& reports) {
-        const auto missing = uses_.assessor.assess(reports).missing;
-        return missing.empty() ? "" : missing.front();
-      }};
+  Coordinator::Input input{now_, {}, unserved_slots(local_), {}, [&](const Reports& reports) {
+                             const auto missing = uses_.assessor.assess(reports).missing;
+                             return missing.empty() ? "" : missing.front();
+                           }};
   input.name_of = [&](const NodeId& node) { return local_.name_of(node); };
   input.has_address = [&](const NodeId& node, const std::string& address) {
     return endpoint_of(view_, settings_, node).is_at(address);
@@ -197,8 +204,9 @@ bool FollowCommand::step_coordinator() {
        uses_.following.topology() != nullptr && i < uses_.following.topology()->shards.size(); ++i)
     input.source_shards.push_back(
         {uses_.following.topology()->shards[i].primary, uses_.following.topology()->shards[i].slots});
-  for (const auto& node : input.members) {
-    if (view_.info(node) == nullptr || view_.info(node)->loads_files) input.loading.insert(node);
+  for (const auto& [id, member] : view_.members()) {
+    input.members.push_back(id);
+    if (is_running(view_, member)) input.running.insert(id);
   }
   input.unmet_server = uses_.following.unmet_server_text();
   add_native_servers(input);

@@ -93,6 +93,11 @@ class CutoverRun : CutoverWorld {
     run_up_to(15'000);
     repair_standby();
     cluster_.run_for(time_to_settle);
+    if (!is_orderly && rng_.chance(500'000)) {
+      tell("blocks the main thread of the former follower");
+      cluster_.pause_main(follower, seconds(20));  // It loses its lease after half of that.
+      run_up_to(16'000);
+    }
     if (!is_orderly) force_takeover();
     if (!expect("the cluster serves", [&] { return serves_everything(); })) return;
     ++cluster_.oracle().coverage.cutovers;

@@ -173,9 +173,13 @@ struct CutoverWorld {
     return served.all();
   }
 
-  // The reply may name a replica that has to replace its follower first.
+  // The reply may name a busy server, or a replica that has to replace its follower first.
   std::string force_takeover() {
     auto reply = ask({"TAKEOVER", "FORCE"});
+    for (int tries = 0; tries < 2 && reply.find("too busy to answer") != std::string::npos; ++tries) {
+      cluster_.run_for(time_to_settle);
+      reply = ask({"TAKEOVER", "FORCE"});
+    }
     for (std::size_t round = 0;
          round < cluster_.size() && reply.find("has a newer copy") != std::string::npos; ++round) {
       for (NodeIndex index = 0; index < cluster_.size(); ++index) {
