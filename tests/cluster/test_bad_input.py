@@ -170,7 +170,7 @@ def test_keys_above_database_zero():
     server.start()
     server.call("SELECT", 3)
     server.call("SET", "key", "value")
-    server.call("SAVE")
+    server.save()
     server.kill()
     server.native = False
     refuses(server, "database")

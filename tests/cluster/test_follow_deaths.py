@@ -155,7 +155,7 @@ def takeover_with_a_death(victim, step):
         check(gate.reached.wait(30 * LIMIT_FACTOR), f"the step is reached: {said}")
         # Who may have the only copy keeps it on disk. The follower of an open primary has to get it from there again.
         if victim == "commander" or (victim == "follower") == (step == "closed"):
-            killed.call("SAVE")
+            killed.save()
         killed.kill()
         gate.released.set()
         if victim != "primary":

@@ -37,7 +37,7 @@ def source_and_follower():
         server.config["swim.follow"] = list_of(servers)
     start_plain(source)
     fill(source, "old")
-    source.call("SAVE")
+    source.save()
     start_plain(follower, source)
     restart_with_module(follower)
     wait_ready([follower])
@@ -117,7 +117,7 @@ def test_a_follower_keeps_its_keys_when_the_source_restarts_from_the_dump_of_its
 def test_a_follower_keeps_its_writes_when_the_source_crashes_and_loads_a_dump_with_all_keys(version, follower_restarts):
     source, follower = plain_servers(2, version=version)
     fill(source, "key")
-    source.call("SAVE")
+    source.save()
     migrate(follower)
     wait_ready([follower])
     equal(source.connect().pipeline([("SET", "key0", "new"), ("WAIT", 1, 0)]), ["OK", 1], "a replicated write")
@@ -137,7 +137,7 @@ def test_a_follower_does_not_return_to_a_primary_that_was_replaced(appendonly, f
     old, follower, successor = plain_servers(3, {"appendonly": appendonly})
     fill(old, "key")
     wait_until(lambda: successor.call("DBSIZE") == 100, "the successor has the keys")
-    old.call("SAVE")
+    old.save()
     migrate(follower)
     old.kill()
     successor.call("REPLICAOF", "NO", "ONE")
@@ -424,7 +424,7 @@ def test_a_forced_takeover_chooses_the_follower_with_the_newest_copy(attempt):
     with native_cluster(5, pairs=[(3, 0), (4, 1)]) as cluster:
         old, newest = cluster[0], cluster[3]
         old.call("SET", "{b}old", attempt)
-        old.call("SAVE")
+        old.save()
         for server in cluster:
             server.call("CONFIG", "SET", "cluster-node-timeout", 86_400_000)
         for server in newest, cluster[4]:  # The old primary finds the others through the follower of a living shard.

@@ -46,7 +46,7 @@ def fail_over_without_last_write(data):
     replica.call("CONFIG", "SET", "masterauth", "wrong")
     primary.call("CLIENT", "KILL", "TYPE", "REPLICA")
     primary.call("SET", "last", "x" * 1000)
-    primary.call("SAVE")
+    primary.save()
     primary.kill()
     wait_until(lambda: replica.role() == "master", f"{replica} is promoted")
     return primary, replica
@@ -60,7 +60,7 @@ def bring_dump(server, *command):
     """Gives the server the dump of a plain one that has run this command."""
     plain = Server(server.folder.parent, "plain", native=True, config={"cluster-enabled": "no"}).start()
     plain.call(*command)
-    plain.call("SAVE")
+    plain.save()
     shutil.copy(plain.folder / "dump.rdb", server.folder)
 
 
@@ -168,7 +168,7 @@ def test_a_newer_file_wins_although_it_has_no_keys(files):
         if files is APPEND_ONLY:
             cluster.wait_on_disk([replica])
         write(data, "RPUSH", "jobs", "a")
-        primary.call("SAVE")
+        primary.save()
         write(data, "LPOP", "jobs")
         shut_down(replica)
         restart(cluster, data)
@@ -179,7 +179,7 @@ def test_a_replica_that_ran_on_wins_although_it_has_no_keys():
     data = DataSet(2, 0, config=DUMPS).start()
     primary = data.primary()
     write(data, "RPUSH", "jobs", "a")
-    primary.call("SAVE")
+    primary.save()
     write(data, "LPOP", "jobs")
     primary.kill_keeper()  # Without its vote there is no failover before the primary is back.
     primary.kill()
@@ -266,7 +266,7 @@ def test_a_restarted_primary_waits_for_a_replica_that_is_loading():
     with Cluster(3) as cluster:
         data = DataSet(2, 1, config=DUMPS, of=cluster.servers).start()
         primary, (replica,) = data.primary(), data.replicas()
-        primary.call("SAVE")
+        primary.save()
         write(data, "MSET", *(word for number in range(100) for word in (number, os.urandom(1000).hex())))
         shut_down(replica)
         cluster.kill()
@@ -284,9 +284,9 @@ def test_a_replica_is_awaited_before_it_can_report_that_it_is_loading(older_is):
         primary, (newer, other) = data.primary(), data.replicas()
         older = primary if older_is == "primary" else other
         write(data, "SET", 0, "old")
-        older.call("SAVE")
+        older.save()
         write(data, "MSET", *(word for number in range(12) for word in (number, "new")))
-        newer.call("SAVE")
+        newer.save()
         cluster.kill()
         newer.config["key-load-delay"] = 1_000_000
         for server in (newer, older):
@@ -300,12 +300,12 @@ def test_a_dump_from_before_the_first_replica_gives_way():
         cluster.create_small([primary, other], [])
         key = f"{{{tag_of(0)}}}"
         wait_until(lambda: primary.call("SET", key, "old"), "a write")
-        primary.call("SAVE")
+        primary.save()
         wait_until(lambda: replica.call("CLUSTER", "REPLICATE", primary.id()), f"{replica} joins")
         wait_until(lambda: survives_a_loss(primary), "the shard has its voters", 60)
         primary.call("SET", key, "new")
         cluster.wait_replicated()
-        replica.call("SAVE")
+        replica.save()
         cluster.kill()
         cluster.start()
         wait_until(lambda: replica.role() == "master" and replica.call("GET", key) == "new", "the newer dump is served", 60)
@@ -315,7 +315,7 @@ def test_a_replica_keeps_its_data_when_the_primary_crashes_during_a_full_sync():
     data = DataSet(2, 1, config=DUMPS | {"repl-backlog-size": "16kb"}).start()
     primary, (replica,) = data.primary(), data.replicas()
     write(data, "SET", "key", "old")
-    primary.call("SAVE")
+    primary.save()
     write(data, "SET", "key", "new")
     primary.call("CONFIG", "SET", "rdb-key-save-delay", 600_000_000)
     replica.call("CONFIG", "SET", "masterauth", "wrong")
@@ -336,7 +336,7 @@ def test_a_late_replica_takes_over_from_a_shard_without_data_until_somebody_writ
         data = DataSet(3, 0, config=DUMPS, of=cluster.servers).start()
         primary, (other, late) = data.primary(), data.replicas()
         write(data, "SET", "key", "old")
-        late.call("SAVE")
+        late.save()
         cluster.kill()
         for server in (primary, other):
             (server.folder / "dump.rdb").unlink(missing_ok=True)
@@ -363,7 +363,7 @@ def test_the_dump_that_a_set_was_formed_around_gives_way_to_a_newer_one():
         data = DataSet(2, 1, of=cluster.servers)
         bring_dump(data.servers[0], "SET", "key", "old")
         write(data.start(), "SET", "key", "new")
-        data.servers[1].call("SAVE")
+        data.servers[1].save()
         restart(cluster, data)
         equal([server.call("GET", "key") for server in data.servers], ["new", "new"], "values after the restart")
 
@@ -433,7 +433,7 @@ def test_a_replica_that_hung_through_a_restart_of_its_primary_reports_what_it_dr
     data = DataSet(2, 1, config=DUMPS).start()
     primary, (replica,) = data.primary(), data.replicas()
     write(data, "SET", "key", "old")
-    primary.call("SAVE")
+    primary.save()
     write(data, "SET", "key", "x" * 1000)
     replica.stop()
     primary.kill()
@@ -534,7 +534,7 @@ def test_a_replica_that_returns_after_a_forced_empty_start_takes_over(other_is_d
     primary, (other, holder) = data.primary(), data.replicas()
     write(data, "SET", "key", "confirmed")
     equal(primary.call("WAIT", 2, 0), 2, "the replicas that have the write")
-    holder.call("SAVE")
+    holder.save()
     for server in holder, other, primary:
         server.kill()
     for server in primary, other:

@@ -544,7 +544,7 @@ def test_a_server_of_another_shard_knows_the_remedy_after_a_switchover_and_a_pow
         former, observer, successor = cluster
         cluster.assemble([former, successor], [observer]).wait_homes(cluster.east, cluster.east)
         wait_until(lambda: former.call("SET", tag_of(0), "value"), "a write")
-        former.call("SAVE")
+        former.save()
         successor.call("CLUSTER", "FAILOVER")
         cluster.wait_homes(cluster.east, cluster.west)
         cluster.kill(cluster.servers)
@@ -627,17 +627,12 @@ def test_a_remote_arbiter_that_is_cut_off_names_no_primary():
         wait_until(lambda: len(cluster.east.primaries() + cluster.west.primaries()) <= 2, "the set has formed", LIMIT_S)
         move(cluster.east[0], "SWITCHOVER")
 
-        def has_all_votes_in_east():
-            (shard,) = [shard for shard in report(cluster.east[0], "SWIM.STATUS")["shards"] if shard["slots"]]
-            voting = {voter["address"] for voter in shard["voters"] if voter["role"] != "learner"}
-            return voting <= set(map(address_text, cluster.east))
-
         def named_host():
             with contextlib.closing(Client(cluster.west.place.address, data_set.arbiters[0].sentinel_port)) as client:
                 reply = client.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
             return reply[0] if isinstance(reply, list) else None
 
-        wait_until(has_all_votes_in_east, "the switchover is complete", LIMIT_S)  # The reply may say only that it has begun.
+        cluster.wait_homes(cluster.east)  # The reply may say only that the switchover has begun.
         wait_until(lambda: named_host() == cluster.east.place.address, "the arbiter names the primary")
         check("has keys in slots" not in ask_patiently(cluster.east[0], "SWIM.STATUS"), "the arbiter is said to have keys")
         cluster.cut()

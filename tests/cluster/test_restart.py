@@ -85,7 +85,7 @@ def test_a_replica_that_restarts_gets_what_it_lacks():
                 replica.terminate()
                 replica.wait_exit()
             else:
-                equal(replica.call("SAVE"), "OK", "SAVE")
+                replica.save()
                 replica.kill()
             load_keys(cluster.addresses, 300, name=how)
             replica.start()

@@ -114,7 +114,7 @@ def size(cluster):
 def test_a_set_is_restored_from_the_dump_of_a_plain_server(config, name):
     plain, _ = plain_servers(2)
     plain.call("SET", "key", "saved")
-    plain.call("SAVE")
+    plain.save()
     data_set = DataSet(config=config).start()
     data_set.primary().call("MSET", "key", "newer", "other", "newer")
     data_set.wait_replicated()

@@ -39,7 +39,7 @@ def resume_and_write(primary):
     primary.start()
     wait_until(lambda: primary.call("SET", "key", "new"), "the primary has resumed", 60)
     equal(primary.replication()["repl_backlog_active"], "0", "whether it has a backlog")
-    primary.call("SAVE")
+    primary.save()
     wait_until(lambda: b"served" in (primary.folder / "nodes.conf.swim").read_bytes(), "the log has the primary's version")
 
 
@@ -225,7 +225,7 @@ def test_dumps_from_before_a_takeover_are_compared(newer):
     data = saved_set(3, 0)
     lost, (primary, replica) = data.primary(), data.replicas()
     write(data, "SET", "key", "new")
-    (primary if newer == "primary" else replica).call("SAVE")
+    (primary if newer == "primary" else replica).save()
     lose(lost, replica)
     primary.call("SWIM.CLUSTER", "FAILOVER", "TAKEOVER")
     wait_until(lambda: primary.role() == "master", "the takeover", 60)
@@ -307,7 +307,7 @@ def test_keys_that_have_moved_one_by_one_do_not_return_from_an_old_dump():
     source, target = cluster = two_shards().start()
     cluster.create_small(cluster[:], [])
     source.call("SET", KEY, "value")
-    source.call("SAVE")
+    source.save()
     words = ["--cluster-from", source.id(), "--cluster-to", target.id(), "--cluster-slots", "1", "--cluster-yes"]
     subprocess.run([source.program("valkey-cli"), "--cluster", "reshard", f"{source.host}:{source.port}", *words],
                    check=True, capture_output=True)  # fmt: skip
@@ -322,7 +322,7 @@ def test_a_copy_from_a_cancelled_migration_does_not_return_from_a_dump():
     source.call("CONFIG", "SET", "swim.migration-bytes-per-second", 10_000)
     source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", target.id())
     wait_until(lambda: target.fields("INFO", "keyspace"), "the first keys have arrived")
-    target.call("SAVE")
+    target.save()
     source.call("CLUSTER", "CANCELSLOTMIGRATIONS")
     wait_until(lambda: not target.fields("INFO", "keyspace"), "the copy has been deleted")
     target.runs_longer_than(3, "the migration has been forgotten")

@@ -559,7 +559,7 @@ def test_a_takeover_keeps_cluster_enable(restarted):
         primary, survivor = data.primary(), data.replicas()[0]
         primary.call("CLUSTER", "ENABLE")
         wait_until(lambda: "MOVED" in str(survivor.ask("GET", "key")), "the replica knows that it is in a cluster")
-        survivor.call("SAVE")
+        survivor.save()
         wait_until(lambda: b":cluster-enabled" in (survivor.folder / "nodes.conf.swim").read_bytes(), "it has saved the gossip")
         cluster.kill([server for server in cluster if restarted or server is not survivor])
         if restarted:
@@ -575,10 +575,10 @@ def test_a_primary_that_waits_for_a_forgotten_server_has_a_remedy():
     primary, (lost, newest, _) = data.primary(), data.replicas()
     lost_id = lost.call("SWIM.CLUSTER", "MYID")
     primary.call("SET", "key", "old")
-    primary.call("SAVE")
+    primary.save()
     primary.call("SET", "key", "value")
     data.wait_replicated()
-    newest.call("SAVE")
+    newest.save()
     for server in data.all:
         server.kill_keeper()
         server.stop()
@@ -602,7 +602,7 @@ def test_a_wiped_seed_learns_of_a_set_that_has_no_majority():
     write(data.start(), "SET", "key", "value")
     equal(data.primary(), seed, "the primary")
     data.wait_replicated()
-    other.call("SAVE")
+    other.save()
     other.stop()
     seed.lose()
     shutil.rmtree(seed.folder)

@@ -22,7 +22,7 @@ def in_database(server, number, *command):
 def dump_of_a_plain_server(folder):
     plain = Server(folder, "plain", native=True, config={"cluster-enabled": "no"}).start()
     in_database(plain, 5, "SET", "k", "saved")
-    plain.call("SAVE")
+    plain.save()
     plain.kill()
     return plain.folder / "dump.rdb"
 

@@ -23,7 +23,7 @@ def test_a_dump_keeps_its_version_when_it_is_saved_again_by_a_server_that_has_no
     write(data, "SET", "key", "older")
     first, replicas = data.primary(), data.replicas()
     for replica in replicas:
-        replica.call("SAVE")
+        replica.save()
     write(data, "SET", "key", "newer")
     first.connect().send(["SHUTDOWN", "NOW"])
     first.wait_exit()
@@ -42,9 +42,9 @@ def test_deleted_keys_do_not_return_when_the_primary_restarts_without_a_file():
     data = DataSet(3, 0, config=DUMPS).start()
     write(data, "SET", "job", "waiting")
     primary, (older, newer) = data.primary(), data.replicas()
-    older.call("SAVE")
+    older.save()
     write(data, "DEL", "job")
-    newer.call("SAVE")
+    newer.save()
     for server in data.all:
         server.stop()
     for server in data.all:
@@ -140,7 +140,7 @@ def test_a_primary_that_saved_to_another_file_waits_for_confirmed_writes():
     data = DataSet(2, 1, config=DUMPS | {"swim.min-sync-replicas": 1, "enable-protected-configs": "yes"}).start()
     primary, (replica,) = data.primary(), data.replicas()
     write(data, "SET", "key", "old")
-    primary.call("SAVE")
+    primary.save()
     primary.call("CONFIG", "SET", "dbfilename", "other.rdb")
     write(data, "SET", "key", "new")
     for server in replica, primary:
@@ -194,7 +194,7 @@ def test_a_backup_from_before_a_takeover_is_restored_on_a_replica():
         data = DataSet(3, 0, config=DUMPS, of=cluster.servers).start()
         write(data, "SET", "key", "saved")
         holder, (heir, _) = data.primary(), data.replicas()
-        holder.call("SAVE")
+        holder.save()
         backup = shutil.copy(holder.folder / "dump.rdb", cluster.folder)
         fail_over(data, heir)
         cluster.kill([server for server in cluster if server is not heir])
@@ -214,7 +214,7 @@ def test_keys_that_are_loaded_after_their_slot_has_moved_are_reported():
         source, target = cluster
         cluster.create_small([source, target], [])
         source.call("SET", "b", "value")
-        source.call("SAVE")
+        source.save()
         source.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot_of("b"), slot_of("b"), "NODE", target.id())
         wait_until(lambda: target.call("GET", "b") and source.call("DBSIZE") == 0, "the slot has moved")
         equal(dropped(source), [], "reports after a migration")
@@ -260,11 +260,11 @@ def test_a_set_that_has_lost_all_state_files_forms_around_the_latest_term():
         data = DataSet(3, 0, of=cluster.servers).start()
         write(data, "SET", "key", "old")
         for server in cluster:
-            server.call("SAVE")
+            server.save()
         fail_over(data, data.replicas()[0])
         write(data, "SET", "key", "new")
         newest = data.replicas()[0]
-        newest.call("SAVE")
+        newest.save()
         cluster.kill()
         for server in cluster:
             (server.folder / "nodes.conf.swim").unlink()

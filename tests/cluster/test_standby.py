@@ -94,7 +94,7 @@ def test_servers_that_start_together_follow_one_shard_each():
 def test_a_standby_may_start_with_a_dump_of_a_source_that_never_had_a_replica():
     source = native_source(1, {"cluster-enabled": "no"})
     source[0].call("SET", "old", 1)
-    source[0].call("SAVE")
+    source[0].save()
     source[0].call("SET", "new", 1)
     (follower,) = Cluster(1, config=ON_DISK | {"swim.follow": list_of(source)})
     shutil.copy(source[0].folder / "dump.rdb", follower.folder)
@@ -148,7 +148,7 @@ def test_a_forced_promotion_right_after_a_reshard_serves_every_key(restarts):
     wait_until(lambda: key_counts(standby) == key_counts(source), "the standby has the move")
     source.kill()
     for server in standby if restarts else ():
-        server.call("SAVE")
+        server.save()
     if restarts:
         standby.kill()
         standby.start()
@@ -259,7 +259,7 @@ def test_an_old_fence_spares_the_cluster_that_has_taken_over_since():
     demote(first, second)
     wait_until_in_step(first)
     second[0].runs_longer_than(8, "its fence has seen the demoted servers")
-    second[0].call("SAVE")
+    second[0].save()
     second.kill()
     promote_by_force(first)
     for server in first[:2]:
@@ -323,7 +323,7 @@ def test_a_demoted_cluster_that_is_ready_can_be_promoted_after_a_restart():
     first.start()
     wait_until(lambda: follow(first[0])["state"] == "ready", "it is ready", every_s=0.01)
     second[0].stop()
-    first[0].call("SAVE")
+    first[0].save()
     first.kill()
     first.start()
     wait_until(lambda: command_takeover(first[0], "FORCE").startswith("OK"), "FORCE", 30)
@@ -339,7 +339,7 @@ def test_a_takeover_right_after_a_restart_says_ok_only_if_it_has_taken_over():
     demote(first, second)
     wait_until_in_step(first)
     for server in first:
-        server.call("SAVE")
+        server.save()
         server.config["swim.follow"] = list_of(second)
     first.kill()
     second.kill()
@@ -352,7 +352,7 @@ def test_a_takeover_right_after_a_restart_says_ok_only_if_it_has_taken_over():
 def test_a_forced_failback_right_after_a_restart_serves_and_fences_the_former_standby():
     first, second = exchanged_roles(2)
     for server in (*second, *first):
-        server.call("SAVE")
+        server.save()
         server.kill()
     first.start()
     wait_until(lambda: first[0].connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE").startswith("OK"), "FORCE", 60)
@@ -381,7 +381,7 @@ def test_a_forced_promotion_names_a_missing_majority():
     wait_until(lambda: sum(follows(server, source[0]) for server in standby) == 1, "the three form one shard", 60)
     follower = next(server for server in standby if follows(server, source[0]))
     follower.runs_longer_than(8, "its replicas have votes")
-    follower.call("SAVE")
+    follower.save()
     source.kill()
     standby.kill()
     follower.start()
@@ -401,11 +401,11 @@ def follower_and_replica(source, config=None):
 def test_a_forced_promotion_does_not_overwrite_a_replica_with_a_newer_copy():
     source = source_cluster(1)
     follower, replica = follower_and_replica(source)
-    follower.call("SAVE")
+    follower.save()
     keys = source.keys | load_keys(source.addresses, KEYS, name="later")
     wait_until(lambda: replica.call("DBSIZE") == len(keys), "the replica has all keys")
     follower.runs_longer_than(3, "both know what they follow")
-    replica.call("SAVE")
+    replica.save()
     replica.stop()
     source.kill()
     follower.kill()
@@ -499,7 +499,7 @@ def test_a_follower_loads_the_dump_of_a_slot_migration_that_it_has_not_noticed(o
 @pytest.mark.parametrize("append_only", ["no", "yes"])
 def test_a_file_with_an_open_slot_import_is_refused_at_the_start(append_only):
     target = native_source_that_migrates_slots()[1]
-    target.call("SAVE")
+    target.save()
     target.call("CONFIG", "SET", "appendonly", append_only)
     wait_until(lambda: target.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "the file is complete")
     target.kill()

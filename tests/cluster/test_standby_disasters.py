@@ -126,7 +126,7 @@ def test_a_replica_of_a_follower_refuses_resync():
 def standby_with_reassigned_follower(source):
     """Both servers start with the data of the first shard, so one of them has to follow the second shard instead."""
     standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)})
-    source[0].call("SAVE")
+    source[0].save()
     for server in standby:
         shutil.copy(source[0].folder / "dump.rdb", server.folder)
     standby.start()

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.module_only("a native cluster cannot follow another one
 
 def kill_during_takeover(follower, primary):
     """The follower has a dump, and its log says that a takeover has begun. The primary is left frozen."""
-    follower.call("SAVE")
+    follower.save()
     primary.stop()
     with ThreadPoolExecutor() as pool:
         pool.submit(command_takeover, follower)

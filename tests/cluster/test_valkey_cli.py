@@ -100,7 +100,7 @@ def survives_restarts(cluster, expected):
     """Who owns what is in the logs: all processes end at once and come back (without their data)."""
     before = slots_of(cluster)
     for server in cluster:
-        server.call("SAVE")
+        server.save()
     cluster.kill()
     for server in cluster:
         server.start(wait=False)

@@ -153,13 +153,14 @@ class TwoRegions(Cluster):
                 equal(len(home.primaries()), homes.count(home), f"the number of primaries in {home.name}")
                 for fields in map(info, home.primaries() if len(home) >= 3 else []):
                     equal(fields["swim_automatic_failover"], "yes", f"automatic failover in {home.name}")
-            for server in self.running():
+            with_data = [server for server in self.running() if "swim.arbiter" not in server.config]
+            for server in with_data:
                 equal(server.replication().get("master_link_status", "up"), "up", f"the link of {server}")
             for observer in (region[0] for region in (self.east, self.west) if region and region[0].alive()):
                 shards = [shard for shard in report(observer, "SWIM.STATUS")["shards"] if shard["slots"]]
                 equal(sorted(shard["home"] for shard in shards), sorted(home.name for home in homes), f"homes at {observer}")
                 nodes = {node["address"]: node for shard in shards for node in shard["nodes"]}
-                for node in (nodes[address_text(server)] for server in self.running()):
+                for node in (nodes[address_text(server)] for server in with_data):
                     check((node.get("serves") or node.get("in_sync")) and node["lease_ms"], f"not ready: {node}")
                     check("age_ms" in node or not node["remote"], f"of unknown age: {node}")
                 for shard in shards:
