@@ -34,7 +34,7 @@ from expect import MODULE, NATIVE  # noqa: E402
 from history import now, read_of, read_too_little  # noqa: E402
 from network import Network  # noqa: E402
 from resp import RespError  # noqa: E402
-from rounds import Round  # noqa: E402
+from rounds import NoSuccessor, Round  # noqa: E402
 from slot_mover import SlotMover  # noqa: E402
 from writer import ClusterClient  # noqa: E402
 
@@ -127,7 +127,7 @@ def inject(fault: Callable[..., None], this: Round, network: Network, rng: rando
     """Returns False if a native cluster did not replace its primary. The fault is then undone, so that the run can go on."""
     try:
         fault(this, network, rng)
-    except AssertionError as problem:
+    except NoSuccessor as problem:
         if not NATIVE:
             raise
         print(f"  {problem}", file=sys.stderr)

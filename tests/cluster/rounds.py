@@ -17,6 +17,10 @@ from resp import Client, RespError
 SLOTS_PER_REGISTER = 97
 
 
+class NoSuccessor(AssertionError):
+    """No replica has taken over from the primary in time."""
+
+
 def option(name, default):
     """--name value, taken off the command line."""
     parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
@@ -73,7 +77,10 @@ class Round:
         return sum(w.server != old and w.sent > since for w in self.history.writes[-4000:]) >= count
 
     def wait_for_successor(self, since, limit_s=60):
-        wait_until(lambda: self.acknowledged_elsewhere(since), f"a successor of {self.primary} acknowledges writes", limit_s)
+        try:
+            wait_until(lambda: self.acknowledged_elsewhere(since), f"a successor of {self.primary} acknowledges writes", limit_s)
+        except AssertionError as problem:
+            raise NoSuccessor(problem) from None
         return next(w for w in self.history.writes if w.server != self.primary.address and w.sent > since)
 
     def finish(self, limit_s=90):
