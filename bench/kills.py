@@ -101,7 +101,7 @@ def main() -> None:
             measure("the machines of a primary and of another server", PAIRS, a_primary_and_another, FEW_ROUNDS, True),
             measure("the machines of all replicas", PAIRS, all_replicas, 1, True),
             measure("the same with `swim.serve-without-majority yes`", PAIRS, all_replicas, FEW_ROUNDS, True, **serve),
-            summary("all, with append-only files; all but one primary start again", PAIRS, [restart_without_a_primary()]),
+            summary("all servers, with append-only files; all restart except one primary", PAIRS, [restart_without_a_primary()]),
         ]
     print(json.dumps({"native": NATIVE, "server": VERSION, "seed": SEED, "runs": runs}, indent=1))
 

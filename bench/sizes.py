@@ -232,14 +232,14 @@ def connected(pair, count):
 
 
 OPERATIONS = {  # name: (what is done, the usual size, of what)
-    "read-keys": (read_keys, 1_000, "keys in the slot of GETKEYSINSLOT"),
-    "flush-slot": (flush_slot, 1_000, "keys in the slot of FLUSHSLOT"),
+    "read-keys": (read_keys, 1_000, "keys in one slot, listed with GETKEYSINSLOT"),
+    "flush-slot": (flush_slot, 1_000, "keys in one slot, deleted with FLUSHSLOT"),
     "move-keys": (move_keys, 10_000, "keys in a slot that moves"),
     "move-value": (move_value, 1_000_000, "bytes of one string in a slot that moves"),
     "move-fields": (move_fields, 10_000, "fields of one hash in a slot that moves"),
     "move-slots": (move_slots, 80, "slots that move, ten keys in each"),
     "move-share": (move_share, 10_000, "keys in a sixth of all slots, which move"),
-    "list-slots": (list_slots, 30_000, "keys in half of all slots, GETKEYSINSLOT of each"),
+    "list-slots": (list_slots, 30_000, "keys in half of all slots, listed with GETKEYSINSLOT"),
     "reshard": (reshard, 40, "slots that valkey-cli --cluster reshard moves key by key"),
     "redirect-waiting": (redirect_waiting, 100, "clients in BLPOP whose slot moves"),
     "serve-waiting": (serve_waiting, 100, "clients in BLPOP that are served"),

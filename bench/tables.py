@@ -18,7 +18,7 @@ CAUSES = {  # and the heap in MB, in the order of the page
     ("isolate", 0): "its network is cut off",
     ("stop", 0): "its process freezes",
     ("term", 0): "it is shut down",
-    ("crash", 0): "it crashes and writes a report",
+    ("crash", 0): "it crashes and logs a crash report",
     ("oom", 0): "it runs out of memory",
     ("kill", 2048): "it is killed with 2 GiB of data",
     ("save", 0): "it is killed while saving",
@@ -166,7 +166,9 @@ def confirmed():
 def durability():
     keys = ("acknowledged", "lost", "confirmed", "lost_confirmed", "without_failover")
     rows = [[WAYS[run["way"]], *(spaced(run[key]) for key in keys)] for run in results("durability")["runs"]]
-    return table(["mode", "acknowledged writes", "lost", "confirmed by WAIT 1", "lost", "failovers missing after 60 s"], *rows)
+    head = ["mode", "acknowledged writes", "of those, lost", "confirmed by WAIT 1", "of those, lost",
+            "faults with no failover within 60 s"]
+    return table(head, *rows)
 
 
 def servers():
@@ -223,7 +225,7 @@ def sentinel() -> str:
     columns = ("set", "kill"), ("stock", "kill"), ("set", "planned"), ("stock", "planned"), ("stock", "coordinated")
 
     def cell(row: dict) -> str:
-        return spaced(row["median_ms"]) + (f", {spaced(row['lost'])} lost" if row["lost"] else "")
+        return spaced(row["median_ms"]) + (f" ms; {spaced(row['lost'])} writes lost" if row["lost"] else "")
 
     libraries = dict.fromkeys(library for library, _, _ in cells)
     head = ["library", "set, killed", "Sentinel, killed", "set, planned", "Sentinel, planned", "Sentinel, COORDINATED"]
@@ -288,12 +290,12 @@ def regions() -> str:
          f"{pause('switchover', 'native')} in a native failover"],
         ["pause of confirmed writes in a switchover", pause("confirmed"), ""],
         ["time from `PROMOTE` to the first confirmed write", seconds(parts["promote"]["promote"]),
-         f"{short(parts['promote']['takeover']['median_ms'] / 1000)} s for one `CLUSTER FAILOVER TAKEOVER`"],
+         f"{short(parts['promote']['takeover']['median_ms'] / 1000)} s for `CLUSTER FAILOVER TAKEOVER`"],
         ["failovers that left the home region", "{left_home} of {kills}".format(**kills["regions"]),
          "{left_home} of {kills} without `swim.region`".format(**kills["without_regions"])],
-        [f"oldest answer of a remote replica in {reads['partitions']} partitions",
-         f"{short(reads['bounded']['oldest_ms'] / 1000)} s, with a bound of {reads['bound_ms'] / 1000:g} s",
-         f"{short(reads['unbounded']['oldest_ms'] / 1000)} s without a bound"],
+        [f"greatest staleness of a read from a remote replica, across {reads['partitions']} partitions",
+         f"{short(reads['bounded']['oldest_ms'] / 1000)} s with `swim.replica-max-age-ms {reads['bound_ms']}`",
+         f"{short(reads['unbounded']['oldest_ms'] / 1000)} s without that setting"],
     )  # fmt: skip
 
 
@@ -316,7 +318,7 @@ def platforms() -> str:
         "its whole container or unit is killed": ["unit killed", "container killed"],
         "its pod is evicted": ["pod evicted"],
         "rolling upgrade or restart": ["rolling restart", "rolling upgrade"],
-        "scaling from 3 to 5 shards (in a set, servers) and back": ["from 3 to 5 to 3"],
+        "scaling a cluster from 3 to 5 shards, or a set from 3 to 5 servers, and back": ["from 3 to 5 to 3"],
         "all replicas crash three times, with asynchronous writes": ["all replicas in a crash loop, unconfirmed writes"],
     }
 
@@ -348,7 +350,7 @@ def shared_configuration() -> str:
         ["measurement", "nothing else is managed", "1 000 managed users"],
         ["`SWIM.ALL`, until every server has saved and applied the change",
          *(f"{short(measured[name])} s" for name in ("seconds for SWIM.ALL", "seconds for SWIM.ALL with managed users"))],
-        ["a plain command to one server after the other, which saves nothing",
+        ["sending an ordinary command to each server in turn, without storing the change",
          f"{short(measured['seconds for one server after the other'])} s", ""],
         ["idle traffic of one server", *(f"{short(size / 1000)} KB/s" for size in traffic)],
     )  # fmt: skip
@@ -414,11 +416,13 @@ def headlines() -> str:
          *(f"{short(statistics.median(side))} s" for side in outages)],
         ["time until a killed primary is replaced, with 100 servers and default settings",
          *(f"{span([one['promoted_s'] for one in side['failovers']])} s" for side in idle)],
-        ["window of lost writes in a partition, with a native node timeout of 2 s", *(f"{span(side)} s" for side in windows)],
+        ["time for which a cut-off primary accepts writes that are then lost, with a native node timeout of 2 s",
+         *(f"{span(side)} s" for side in windows)],
         ["cluster traffic of one server, with 100 servers",
          *(f"{short(side['bus_bytes_per_node_s'] / 1000)} KB/s" for side in idle)],
         ["processor time for a GET on Valkey 9.1, relative to native", 1, f"{get['module']['ratio']:.2f}"],
-        ["longest latency while 1 000 000 keys move", *(f"{move[side]['others_ms']:.0f} ms" for side in ("native", "module"))],
+        ["longest latency of other clients while a sixth of all slots, with 1 000 000 keys, move",
+         *(f"{move[side]['others_ms']:.0f} ms" for side in ("native", "module"))],
     )  # fmt: skip
 
 
