@@ -222,7 +222,7 @@ void Election::advise_rank() {
   std::uint32_t rank = never;
   // A server that has started as a primary is likely to resume, so it should not be the last to lead the log.
   const bool is_ready = copy_.grade() == CopyGrade::replicated || !engine_.is_replica;
-  if (local_.primary_here) {
+  if (local_.heads_shard()) {
     rank =
         local_.holds_writes_to_stop() ? 1 : 0;  // One that is about to stop must not become the only voter.
   } else if (why_not_stand(engine_, is_ready, settings_).empty() && !local_.is_remote(local_.self())) {

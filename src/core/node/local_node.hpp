@@ -76,6 +76,7 @@ struct LocalNode {
   DataCopy copy;
   LeaseState lease;  // Rights writes these two.
   bool primary_here = false;
+  bool follower_here = false;  // It has the rights of its shard's primary, but still copies another cluster.
   ShutdownPhase shutdown = ShutdownPhase::none;  // Shutdown writes this.
 
   bool set_membership(
@@ -88,6 +89,7 @@ struct LocalNode {
   bool is_named() const { return log.primaryship() && log.primaryship()->node == self(); }  // as the primary
   bool is_replica_role() const { return log.primaryship() && !is_named(); }
   bool is_stopping() const { return shutdown != ShutdownPhase::none; }
+  bool heads_shard() const { return primary_here || follower_here; }
   bool holds_writes_to_stop() const {
     return shutdown == ShutdownPhase::choosing || shutdown == ShutdownPhase::naming;
   }

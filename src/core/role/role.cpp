@@ -229,6 +229,7 @@ void Role::update_rights() {
   const bool follows = may_serve && cutover.following.is_follower();
   if (may_serve && engine_.is_replica && (!follows || cutover.following.has_final_copy())) promote();
   const bool serves = may_serve && !engine_.is_replica && !follows;
+  node_.follower_here = follows;
   if (serves != local_.primary_here) {
     if (serves) begin_to_serve();
     changes.rights.set_primary(serves);

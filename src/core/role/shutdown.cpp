@@ -46,6 +46,7 @@ std::optional<NodeId> Shutdown::successor() const {
   if (engine_.awaits_confirmation && !clock_.due(attempt_->began + EngineReport::confirmation_grace))
     return std::nullopt;
   const auto peers = local_.reachable_peers();
+  const auto offset = local_.primary_here ? engine_.offset : attempt_->offset;
   std::optional<Candidate> best;
   for (const auto& node : peers) {
     const auto* said = offset_of_candidate(node);
@@ -54,8 +55,7 @@ std::optional<NodeId> Shutdown::successor() const {
              preference_of(local_, other) < preference_of(local_, node) &&
              !clock_.due(attempt_->began + turn_of_preferred);
     };
-    if (said == nullptr || said->offset < engine_.offset || std::ranges::any_of(peers, may_catch_up_first))
-      continue;
+    if (said == nullptr || said->offset < offset || std::ranges::any_of(peers, may_catch_up_first)) continue;
     const Candidate candidate{node, said->offset, said->synced, 0, {}, priority_of(local_, node)};
     if (!supersedes(copy_.version(), said->version) && (!best || stands_before(candidate, *best)))
       best = candidate;
@@ -94,7 +94,9 @@ bool Shutdown::begins_to_empty() {
 }
 
 void Shutdown::hand_over() {
-  const bool hands_over = local_.primary_here && (has_candidates() || may_have_returning_replica());
+  const bool hands_over = local_.primary_here ? has_candidates() || may_have_returning_replica()
+                                              : local_.follower_here && has_candidates();
+  attempt_->offset = engine_.offset;
   attempt_->began = attempt_->offsets_since = now_;
   attempt_->reports_before = local_.engine.reports;
   out_.want_report();
@@ -109,7 +111,10 @@ void Shutdown::hand_over() {
 
 void Shutdown::choose() {
   constexpr Duration timeout = milliseconds(1'500);  // This leaves time for the log.
-  if (!local_.primary_here) return release();        // The lease is lost, or a user has named another node.
+  // Otherwise the lease is lost, a user has named another node, or no replica has caught up with this follower.
+  const bool may_choose =
+      local_.primary_here || (local_.follower_here && !clock_.due(attempt_->began + timeout));
+  if (!may_choose) return release();
   if (!has_candidates() && begins_to_empty()) return;
   if (const auto node = successor();
       node && changes_.proposer.propose(*node, [this](const auto& done) { on_named(done); })) {
@@ -169,7 +174,7 @@ void Shutdown::begin(bool is_failover_asked) {
   if (local_.is_stopping()) return;
   attempt_ = Attempt{is_failover_asked};
   const Duration wait = seconds(1) + (local_.is_named() ? settings_.lease_ttl * 2 : Duration{});
-  if (!local_.primary_here && now_ < changes_.responder.asked_by_primary_at() + wait) {
+  if (!local_.heads_shard() && now_ < changes_.responder.asked_by_primary_at() + wait) {
     phase_ = ShutdownPhase::awaiting_promotion;
     clock_.in(retry_delay);
   } else if (has_candidates() || !begins_to_empty()) {

@@ -4,6 +4,9 @@
 //
 // If its only replicas are still syncing, the primary first keeps serving until one of them has the data. With swim.rebalance, the
 // last server of a shard first gives its slots away.
+//
+// A follower of another cluster names a successor too, because a replica cannot become the only voter. It holds no writes and waits
+// for no sync, since its source has the data.
 #pragma once
 
 #include "core/formation/rebalance.hpp"
@@ -32,6 +35,8 @@ class Shutdown : Component {
     Instant deadline = Instant::never();
     Instant began{}, offsets_since{};
     std::uint64_t reports_before = 0;  // of the engine, when writes were held
+    // The successor of a follower needs this much, however far the source advances.
+    std::uint64_t offset = 0;
     std::optional<Instant> sync_deadline{};
     Ticket release{};
   };
