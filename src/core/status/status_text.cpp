@@ -123,8 +123,9 @@ std::string status_text(const Cluster& cluster) {
   auto text = summary(cluster, verdict) + "\n";
   if (!cluster.asked)
     text +=
-        "No other server was queried, because a transaction or a script cannot wait. This report is based on "
-        "gossip.\n";
+        "No other server was queried, because this command cannot wait in a transaction, in a script or "
+        "while "
+        "the server is loading. This report is based on gossip.\n";
   for (const auto& finding : verdict.findings) add_finding(text, cluster, finding);
   if (cluster.clear_bus)
     text +=
