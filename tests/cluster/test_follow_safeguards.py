@@ -1,6 +1,8 @@
 #!/usr/bin/python3
 """A migration keeps the best copy, and one primary, when servers restart at a bad moment or with old files."""
+import contextlib
 import shutil
+import socket
 
 import pytest
 
@@ -217,8 +219,8 @@ def test_two_native_primaries_prevent_a_takeover():
     wait_ready([follower])
 
 
-@pytest.mark.parametrize("choice", ["keep", "discard"])
-def test_a_forced_takeover_names_a_native_replica_with_newer_data(choice):
+def lose_source_with_newer_native_replica():
+    """Returns the follower, which is down, and the replica."""
     source, follower, replica = plain_servers(3)
     fill(source, "key")
     migrate(follower)
@@ -226,6 +228,33 @@ def test_a_forced_takeover_names_a_native_replica_with_newer_data(choice):
     end(follower)
     equal(source.connect().pipeline([("SET", "key0", "new"), ("WAIT", 1, 0)]), ["OK", 1], "a replicated write")
     source.kill()
+    return follower, replica
+
+
+def test_a_forced_takeover_is_refused_while_a_native_replica_runs_a_script():
+    follower, replica = lose_source_with_newer_native_replica()
+    replica.call("CONFIG", "SET", "busy-reply-threshold", 1)
+    replica.connect().send(["EVAL_RO", "while true do end", 0])
+    wait_until(lambda: str(replica.ask("PING")).startswith("BUSY"), "the script runs")
+    reply = command_takeover(follower.start(), "FORCE")
+    check(f"{replica.port} is running a script" in reply, reply)
+    replica.call("SCRIPT", "KILL")
+    wait_until(lambda: replica.ask("PING") == "PONG", "the script has ended")
+    check_that_force_names(replica, follower)
+
+
+def test_a_forced_takeover_finds_a_native_replica_behind_silent_servers():
+    follower, replica = lose_source_with_newer_native_replica()
+    with contextlib.ExitStack() as stack:
+        silent = [stack.enter_context(socket.create_server((replica.host, 0))) for _ in range(5)]
+        addresses = [f"{host}:{port}" for host, port in (*(one.getsockname() for one in silent), replica.address)]
+        follower.config["swim.follow"] = ",".join(addresses)
+        check_that_force_names(replica, follower.start())
+
+
+@pytest.mark.parametrize("choice", ["keep", "discard"])
+def test_a_forced_takeover_names_a_native_replica_with_newer_data(choice):
+    follower, replica = lose_source_with_newer_native_replica()
     follower.start()
     check_that_force_names(replica, follower)
     if choice == "keep":

@@ -85,9 +85,14 @@ def test_a_forced_promotion_names_a_returning_follower_that_has_a_later_history(
     equal(missing_keys([former.address], keys), [], "keys that are lost")
 
 
+def shard_status(observer):
+    (shard,) = json.loads(observer.call("SWIM.STATUS", "JSON"))["shards"]
+    return shard
+
+
 def wait_for_status_of(server, observer, **expected):
     def matches():
-        nodes = [node for shard in json.loads(observer.call("SWIM.STATUS", "JSON"))["shards"] for node in shard["nodes"]]
+        nodes = shard_status(observer)["nodes"]
         return any(node["address"] == f"{HOST}:{server.port}" and expected.items() <= node.items() for node in nodes)
 
     wait_until(matches, f"{observer} says of {server}: {expected}", 60)
@@ -117,6 +122,33 @@ def test_a_forced_promotion_is_refused_while_the_server_with_the_newest_copy_is_
     check_that_force_waits_for(former, successor)
     former.kill()
     wait_until(lambda: command_takeover(successor, "FORCE").startswith("OK"), "the promotion succeeds without that server", 60)
+
+
+def test_a_forced_promotion_does_not_wait_for_a_server_that_was_killed_while_it_loaded():
+    source = filled_native_source(1, APPEND_ONLY)
+    _, follower, (replica,) = shard_of(source, 2)
+    source.kill()
+    follower.save()
+    follower.lose()
+    follower.config |= {"key-load-delay": 50_000, "loading-process-events-interval-bytes": 1024}
+    follower.start(wait=False)
+    wait_for_status_of(follower, replica, loading=True)
+    follower.lose()
+    wait_until(lambda: "has no majority" in refusal_of_force(replica), "the reply names the real obstacle", 90)
+
+
+@pytest.mark.parametrize("servers", [2, 3])
+def test_the_last_server_of_a_standby_keeps_following_after_clean_shutdowns(servers):
+    source = filled_native_source(1, APPEND_ONLY)
+    _, follower, replicas = shard_of(source, servers)
+    wait_until(lambda: len(shard_status(follower)["voters"]) == servers, "the shard's log lists all servers")
+    while replicas:
+        shut_down(follower)
+        (follower,) = wait_until(lambda: [*filter(is_follower, replicas)], "a replica becomes the follower")
+        replicas.remove(follower)
+        wait_until(lambda: all(server.replication()["master_link_status"] == "up" for server in replicas), "the others follow it")
+    source[0].call("SET", "last", "write")
+    wait_until(lambda: follower.call("DBSIZE") == KEYS + 1, "the last server has the last write")
 
 
 def test_a_replica_without_the_last_writes_of_the_source_does_not_replace_a_promoted_follower():

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/mutation.hpp"
+
 namespace vswim::core::cutover {
 
 namespace {
@@ -45,6 +47,10 @@ std::string unknown_copy_text(const Reports& reports, const Coordinator::Input& 
              " is still starting or is too busy to answer, and may have the newest copy. Repeat this command "
              "when it is ready, or stop that server";
   }
+  if (!in.busy_servers.empty() && VSWIM_RULE(cutover_awaits_script))
+    return in.busy_servers.begin()->text() +
+           " is running a script and is too busy to answer, but may have the newest copy. Run SCRIPT KILL "
+           "there or stop that server, and repeat this command";
   return in.unmet_server;
 }
 
@@ -112,7 +118,9 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
     return Outcome{"ERR not ready, nothing has changed: " + obstacle, {}};
   const bool may_search = force_ && in.now < began_at_ + search_timeout;
   const auto unknown_copy = force_ ? unknown_copy_text(phase.reports, in) : "";
-  if (may_search && (in.awaits_topology || !unknown_copy.empty())) return Waiting{in.now + poll_interval};
+  // Reading the source takes a timeout for each server that is silent, but it always ends.
+  const bool awaits_source = in.awaits_topology && (VSWIM_RULE(cutover_awaits_source) ? force_ : may_search);
+  if (awaits_source || (may_search && !unknown_copy.empty())) return Waiting{in.now + poll_interval};
   if (!unknown_copy.empty()) return Outcome{"ERR nothing has changed: " + unknown_copy, {}};
   const auto* native = force_ ? native_server_with_newer_copy(in.unfollowed_servers, phase.reports) : nullptr;
   if (native != nullptr) return Outcome{native_copy_text(*native), {}};

@@ -34,9 +34,10 @@ class Coordinator {
     HasAddress has_address{};
     std::function<std::string(const NodeId&)> name_of = &NodeId::hex;
     std::vector<source::NativeServer> unfollowed_servers{};
-    bool awaits_topology = false;  // The source has not been read since this cutover began.
-    std::set<NodeId> running{};    // A forced cutover does not go ahead without the reports of these members.
-    std::string unmet_server{};    // a sentence about one that belongs to this cluster, and has not joined it
+    std::set<ServerAddress> busy_servers{};  // of the source; they do not tell how new their copies are
+    bool awaits_topology = false;            // The source has not been read since this cutover began.
+    std::set<NodeId> running{};  // A forced cutover does not go ahead without the reports of these members.
+    std::string unmet_server{};  // a sentence about one that belongs to this cluster, and has not joined it
   };
   struct Output {
     std::vector<std::pair<NodeId, Request>> requests;

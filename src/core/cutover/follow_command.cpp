@@ -19,13 +19,6 @@ std::vector<NodeId> live_members(const LocalNode& local) {
   return nodes;
 }
 
-// A server may have the newest copy although its main thread is too busy to report, and although that has cost it its lease.
-bool is_running(const ClusterView& view, const contract::Member& member) {
-  if (member.answers_probes && VSWIM_RULE(cutover_awaits_busy_server)) return true;
-  const auto* info = view.info(member.id);
-  return member.health != contract::Health::fail && (info == nullptr || info->loads_files);
-}
-
 Reply reply_of(const Coordinator::Outcome& outcome) {
   const auto warnings = joined(outcome.warnings, ". And ");
   if (!outcome.error.empty())
@@ -182,8 +175,9 @@ void FollowCommand::add_native_servers(Coordinator::Input& input) {
   const auto& monitor = uses_.following.monitor();
   const auto is_replica = [](const source::NativeServer& server) { return server.primary.has_value(); };
   input.unfollowed_servers = uses_.following.unfollowed_servers();
-  const bool has_others =
-      monitor.native_servers().size() > 1 || std::ranges::any_of(monitor.native_servers(), is_replica);
+  input.busy_servers = monitor.busy_servers();
+  const bool has_others = monitor.native_servers().size() > 1 || !monitor.busy_servers().empty() ||
+                          std::ranges::any_of(monitor.native_servers(), is_replica);
   input.awaits_topology =
       !monitor.has_read_since(coordinator_->began_at()) && (monitor.completed_rounds() == 0 || has_others);
   if (input.awaits_topology) uses_.following.read_again_after(coordinator_->began_at());
@@ -206,7 +200,8 @@ bool FollowCommand::step_coordinator() {
         {uses_.following.topology()->shards[i].primary, uses_.following.topology()->shards[i].slots});
   for (const auto& [id, member] : view_.members()) {
     input.members.push_back(id);
-    if (is_running(view_, member)) input.running.insert(id);
+    // It may be marked as failed all the same, because a main thread that is loading or blocked loses its lease.
+    if (member.answers_probes && VSWIM_RULE(cutover_awaits_busy_server)) input.running.insert(id);
   }
   input.unmet_server = uses_.following.unmet_server_text();
   add_native_servers(input);

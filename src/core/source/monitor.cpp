@@ -90,6 +90,8 @@ bool Monitor::on_response(const ServerResponse& response) {
   if (!round_) return false;
   const auto request = round_->in_flight.extract(response.id);
   if (request.empty()) return false;
+  if (!response.replies.empty() && reply_error(response.replies.front()).starts_with("BUSY "))
+    round_->busy_servers.insert(request.mapped());
   switch (round_->stage) {
     case Stage::cluster: on_cluster(request.mapped(), response); break;
     case Stage::primaries: on_primary(request.mapped(), response); break;
@@ -147,6 +149,10 @@ void Monitor::finish_round(Instant now) {
   source_is_gone_ = !topology_ && std::ranges::all_of(round_->settings.servers, is_empty_peer);
   std::erase_if(peers_, [&](const auto& peer) { return round_began_ > peer.second.seen_at + peer_lifetime; });
   native_servers_ = std::move(round_->native_servers);
+  busy_servers_ = std::move(round_->busy_servers);
+  std::erase_if(busy_servers_, [&](const ServerAddress& server) {
+    return topology_ && (topology_->runs_module || topology_->with_primary(server) != nullptr);
+  });
   for (const auto& server : native_servers_) {
     if (!server.primary && server.address == round_->settings.last_followed) last_informant_ = server.address;
   }

@@ -49,6 +49,8 @@ class Monitor {
   std::uint64_t completed_rounds() const { return completed_rounds_; }
   // These have answered in the last round. The primaries of the topology may be missing.
   const std::vector<NativeServer>& native_servers() const { return native_servers_; }
+  // These were running a script in the last round. Known primaries and the servers of a source with the module are left out.
+  const std::set<ServerAddress>& busy_servers() const { return busy_servers_; }
   bool has_read_since(Instant time) const { return completed_round_began_ > time; }
   // Other servers with the module that follow the same source, or wait for a place. They belong in one cluster with this one.
   const std::map<NodeId, Peer>& peers() const { return peers_; }
@@ -67,6 +69,7 @@ class Monitor {
     SlotSet listed_slots{};                   // for any node of the topology
     std::set<ServerAddress> former_owners{};  // primaries whose slots only other servers still list
     std::vector<NativeServer> native_servers{};
+    std::set<ServerAddress> busy_servers{};
     std::map<std::uint64_t, ServerAddress> in_flight{};
     std::optional<Topology> topology{};
   };
@@ -91,6 +94,7 @@ class Monitor {
   std::optional<Topology> topology_;
   std::map<NodeId, Peer> peers_;
   std::vector<NativeServer> native_servers_;
+  std::set<ServerAddress> busy_servers_;
   std::set<ServerAddress> silent_;  // Their last request has timed out.
   std::optional<ServerAddress> last_informant_;
   std::string last_error_;

@@ -245,16 +245,37 @@ class CutoverRun : CutoverWorld {
     take_over_from_outdated_source(written_once);
   }
 
+  // They accept no more writes, and their followers have all earlier ones.
+  void silence_primaries_except(const SourceCluster::Server& spared) {
+    const auto is_silenced = [&](const SourceCluster::Server& server) {
+      return &server != &spared && server.is_primary();
+    };
+    for (auto& server : source_.servers()) {
+      if (is_silenced(server)) server.paused_until = WorldTime::never();
+    }
+    cluster_.run_for(seconds(3));
+    for (const auto& server : source_.servers()) {
+      for (NodeIndex index = 0; index < cluster_.size() && is_silenced(server); ++index)
+        cluster_.cut(index, source_.index_of(server));
+    }
+  }
+
   // Only a replica without the module has the last writes of this primary. The operator promotes it if the reply says so.
   void take_over_from_crashed_primary() {
     auto& old = *source_.owner_of(core::key_slot(clients_.keys().front()));
     if (!start_native_replica(old)) return;
+    const bool loses_all_machines = rng_.chance(500'000);
+    if (loses_all_machines) silence_primaries_except(old);
     for (NodeIndex index = 0; index < cluster_.size(); ++index) cluster_.cut(index, source_.index_of(old));
     cluster_.run_for(seconds(1));
     if (!crash_without_loss(old)) return;
-    cluster_.heal();
+    if (!loses_all_machines) cluster_.heal();
+    if (rng_.chance(300'000)) source_.partner_of(old).busy_until = cluster_.now() + seconds(25);
     run_up_to(rng_.chance(500'000) ? 1 : 5'000);
-    if (force_takeover().find("does not run this module") != std::string::npos) {
+    const auto reply = force_takeover();
+    cluster_.heal();
+    if (reply.find("does not run this module") != std::string::npos) {
+      for (auto& server : source_.servers()) server.paused_until = {};
       source_.fail_over(old.shard, true);
       if (rng_.chance(500'000)) return take_over_from_restarted_successor(source_.partner_of(old));
       if (become_ready()) take_over_in_order();

@@ -60,9 +60,20 @@ struct CutoverWorld {
     source_.move_slot(clients_.keys()[rng_.below(clients_.keys().size())], any_source().shard);
   }
 
+  // In every fourth seed, the server is shut down instead of killed.
+  void stop(NodeIndex member) {
+    if (result_.seed % 4 == 3 && cluster_.node(member).alive()) {
+      ++cluster_.oracle().coverage.shutdowns;
+      cluster_.node(member).shut_down();
+      run_up_to(2'500);
+      cluster_.node(member).save_all();
+    }
+    cluster_.crash(member);
+  }
+
   void disturb() {
     switch (const auto lot = rng_.below(10); lot) {
-      case 0: return cluster_.crash(any_member());
+      case 0: return stop(any_member());
       case 1:
         return cluster_.restart(
             any_member(),

@@ -166,7 +166,9 @@ void SourceCluster::tick() {
 core::ServerResponse SourceCluster::execute(Server& server, const core::ServerCommands& commands) {
   if (!server.listens()) return {0, {}, "Connection refused", true};
   core::ServerResponse response;
-  for (const auto& words : commands) response.replies.push_back(run(server, words));
+  const bool is_busy = world_->now() < server.busy_until;
+  for (const auto& words : commands)
+    response.replies.push_back(is_busy ? Reply::error("BUSY running a script") : run(server, words));
   return response;
 }
 

@@ -24,7 +24,7 @@ class SourceCluster {
     std::optional<EngineImage> dump{};
     // The others list `announced`. They do not notice when the server deletes slots.
     core::SlotSet slots{}, announced{};
-    WorldTime paused_until{}, serves_from{};
+    WorldTime paused_until{}, serves_from{}, busy_until{};
     std::uint64_t runs = 0;
     bool has_append_only_file = true;
     bool is_closed = false;
