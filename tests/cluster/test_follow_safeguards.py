@@ -219,6 +219,41 @@ def test_two_native_primaries_prevent_a_takeover():
     wait_ready([follower])
 
 
+def set_with_two_restarted_replicas():
+    """Returns the source, the follower and its replica."""
+    source, *restarted = plain_servers(3)
+    fill(source, "key")
+    for server in restarted:
+        migrate(server)
+    wait_ready(restarted)
+    wait_until(lambda: sum(follows(server, source) for server in restarted) == 1, "one of them is the follower")
+    follower, replica = sorted(restarted, key=lambda server: not follows(server, source))
+    wait_until(lambda: follows(replica, follower) and replica.call("DBSIZE") == 100, "the other one has its keys")
+    return source, follower, replica
+
+
+def test_a_forced_takeover_does_not_promote_an_empty_member_of_a_set():
+    source, follower, replica = set_with_two_restarted_replicas()
+    source.kill()
+    follower.lose()
+    shutil.rmtree(follower.folder)
+    follower.folder.mkdir()
+    follower.start()
+    wait_until(lambda: "joined cluster" in follower.log(), "the empty server has joined", 60)
+    reply = command_takeover(replica, "FORCE")
+    check(reply.startswith("ERR nothing has changed"), reply)
+    equal(replica.call("DBSIZE"), 100, "the keys of the replica")
+
+
+def test_a_set_that_regains_its_quorum_before_the_cutover_keeps_following():
+    source, follower, replica = set_with_two_restarted_replicas()
+    follower.lose()
+    wait_until(lambda: replica.call("CLUSTER", "FAILOVER", "TAKEOVER") == "OK", "the replica goes on without its follower")
+    source.call("SET", "last", "write")
+    wait_until(lambda: replica.call("DBSIZE") == 101, "the replica has become the follower", 60)
+    equal(replica.role(), "slave", "its role")
+
+
 def lose_source_with_newer_native_replica():
     """Returns the follower, which is down, and the replica."""
     source, follower, replica = plain_servers(3)

@@ -19,11 +19,17 @@ DataVersion position_of_copy(const LocalNode& local) {
                                          : source::stream_position(engine.history, engine.offset);
 }
 
-// A server without a majority never sees its shard's log.
+// A set does not count its keys by slot, and assumes that every slot has some.
+SlotSet slots_with_keys(const LocalNode& local) {
+  return local.engine.report.keys == 0 ? SlotSet{} : with_keys(local, SlotSet().set());
+}
+
+// A server without a majority never sees its shard's log. One that was blocked or frozen may have been replaced meanwhile.
 bool is_starting(const LocalNode& local) {
   constexpr Duration time_to_see_log = seconds(2);
   const auto& engine = local.engine.report;
-  return !local.engine.is_known() ||
+  const bool has_just_resumed = !local.leased() && local.clock.now < local.clock.resumed_at + time_to_see_log;
+  return !local.engine.is_known() || (has_just_resumed && VSWIM_RULE(cutover_awaits_lease)) ||
          (engine.loading && !engine.sync_in_progress && local.copy.is_as_loaded()) ||
          (!local.log.primaryship() && local.clock.now < local.started + time_to_see_log);
 }
@@ -121,7 +127,7 @@ Report Takeover::own_report(std::uint64_t id, bool with_slots) const {
   report.version_in_shard = copy_.version();
   report.is_starting = is_starting(local_);
   if (!local_.is_named() && !uses_.following.shard_has_had_slots()) {
-    if (with_slots) report.with_keys = with_keys(local_, SlotSet().set());
+    if (with_slots) report.with_keys = slots_with_keys(local_);
     report.follower = log_.primaryship() ? log_.primaryship()->node : NodeId{};
     report.version = position_of_copy(local_);
     report.key_count = engine_.keys;
@@ -139,7 +145,7 @@ Report Takeover::own_report(std::uint64_t id, bool with_slots) const {
   report.copy = kind_of_copy();
   report.key_count = engine_.keys;
   if (followed && with_slots) report.slots = followed->slots;
-  if (with_slots) report.with_keys = with_keys(local_, SlotSet().set());
+  if (with_slots) report.with_keys = slots_with_keys(local_);
   return report;
 }
 

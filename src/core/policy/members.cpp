@@ -134,10 +134,12 @@ bool Policy::withholds_data_from(const ServerAddress& server) const {
   });
 }
 
-// Without a majority a restarted server does not see its log, but a set has only one shard with data.
+// Without a majority a restarted server does not see its log, but a set has only one shard with data. Until the cutover of a
+// migration, the slots belong to the source.
 SlotSet Policy::slots_to_carry() const {
-  return is_set() && !settings_.arbiter ? SlotSet().set()
-                                        : log_.slots().owned() | local_.slots_of(local_.shard());
+  const bool awaits_cutover = !settings_.follow.empty() && !local_.cluster_has_slots();
+  if (is_set() && !settings_.arbiter && !awaits_cutover) return SlotSet().set();
+  return log_.slots().owned() | local_.slots_of(local_.shard());
 }
 
 void Policy::tick() {

@@ -316,7 +316,7 @@ std::string open_ports(const Finding& finding) {
 }
 
 std::string age_of_copy(const Cluster& cluster) {
-  if (cluster.unfollowed.any()) return "No server here copies slots " + slots_shown(cluster.unfollowed) + ".";
+  if (cluster.unfollowed.any()) return "No server here copies slots " + slots_shown(cluster.unfollowed);
   std::optional<std::uint64_t> oldest;
   for (const auto& shard : cluster.shards) {
     for (const auto& node : shard.nodes) {
