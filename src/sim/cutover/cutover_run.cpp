@@ -1,6 +1,8 @@
 #include "sim/cutover/cutover_run.hpp"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "sim/cutover/cutover_world.hpp"
 
@@ -75,6 +77,15 @@ class CutoverRun : CutoverWorld {
     cluster_.run_for(seconds(5));
   }
 
+  std::vector<NodeIndex> other_replicas(NodeIndex follower, NodeIndex replica) {
+    std::vector<NodeIndex> others;
+    for (NodeIndex index = 0; index < cluster_.size(); ++index) {
+      if (index != follower && index != replica && cluster_.shard_of(index) == cluster_.shard_of(follower))
+        others.push_back(index);
+    }
+    return others;
+  }
+
   // A replica is down while the source begins a new history. It returns when its follower is down, before or after the takeover.
   void take_over_with_stale_replicas() {
     cluster_.run_for(time_to_settle);
@@ -82,6 +93,9 @@ class CutoverRun : CutoverWorld {
     const auto replica = replica_of(follower);
     if (!replica) return take_over_in_order();
     cluster_.crash(*replica);
+    const auto others = other_replicas(follower, *replica);
+    const bool loses_all_replicas = result_.seed % 3 == 0;  // The follower may then have no quorum.
+    if (loses_all_replicas) std::ranges::for_each(others, [&](NodeIndex other) { cluster_.crash(other); });
     rng_.chance(500'000) ? restart_source_cleanly() : restart_source_from_append_only_files();
     cluster_.run_for(time_to_settle);
     const auto written_once = write_new_keys();
@@ -89,6 +103,11 @@ class CutoverRun : CutoverWorld {
     for (auto& server : source_.servers()) source_.stop(server);
     tell("stops the follower, and starts its replica");
     cluster_.crash(follower);
+    // The others keep their votes, but have no current copy, so that the shard can elect a stale replica.
+    if (rng_.chance(700'000) || loses_all_replicas) {
+      for (const NodeIndex other : others)
+        cluster_.restart(other, {.with_data = loses_all_replicas, .exact_data = false, .loading = {}});
+    }
     cluster_.restart(*replica);
     run_up_to(15'000);
     repair_standby();
@@ -184,9 +203,6 @@ class CutoverRun : CutoverWorld {
     auto newest = clients_.newest_at_followers();
     clients_.allow_two_writers(true);
     auto reply = force_takeover();
-    // A follower that tries to join a shard which has just dissolved gives up after 30 s.
-    for (int tries = 0; tries < 3 && reply.find("not been taken over yet") != std::string::npos; ++tries)
-      reply = force_takeover();
     while (discard_copy_of_unknown_age(reply)) {
       newest = clients_.newest_at_followers();
       reply = force_takeover();

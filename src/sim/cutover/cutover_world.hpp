@@ -184,13 +184,21 @@ struct CutoverWorld {
     return served.all();
   }
 
-  // The reply may name a busy server, or a replica that has to replace its follower first.
-  std::string force_takeover() {
+  // A server may be busy or have just been replaced as a follower. One that tries to join a shard which has just dissolved gives up
+  // after 30 s.
+  std::string ask_for_forced_takeover() {
     auto reply = ask({"TAKEOVER", "FORCE"});
-    for (int tries = 0; tries < 2 && reply.find("too busy to answer") != std::string::npos; ++tries) {
+    const auto has = [&](const char* text) { return reply.find(text) != std::string::npos; };
+    for (int tries = 0; tries < 3 && (has("too busy to answer") || has("not been taken over yet")); ++tries) {
       cluster_.run_for(time_to_settle);
       reply = ask({"TAKEOVER", "FORCE"});
     }
+    return reply;
+  }
+
+  // The reply may name a replica that has to replace its follower first.
+  std::string force_takeover() {
+    auto reply = ask_for_forced_takeover();
     for (std::size_t round = 0;
          round < cluster_.size() && reply.find("has a newer copy") != std::string::npos; ++round) {
       for (NodeIndex index = 0; index < cluster_.size(); ++index) {
@@ -199,7 +207,7 @@ struct CutoverWorld {
           cluster_.crash(index);
       }
       cluster_.run_for(time_to_settle);
-      reply = ask({"TAKEOVER", "FORCE"});
+      reply = ask_for_forced_takeover();
     }
     tell("TAKEOVER FORCE: " + reply);
     return reply;
