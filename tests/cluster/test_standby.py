@@ -385,8 +385,13 @@ def test_a_forced_promotion_names_a_missing_majority():
     source.kill()
     standby.kill()
     follower.start()
-    reply = command_takeover(follower, "FORCE")
-    check("has no majority" in str(reply), reply)
+
+    def reply_once_the_others_are_missed():
+        reply = command_takeover(follower, "FORCE")
+        return "is still starting" not in reply and reply
+
+    reply = wait_until(reply_once_the_others_are_missed, "the follower notices that the others are down", 60)
+    check("has no majority" in reply, reply)
     wait_until(lambda: follower.call("CLUSTER", "FAILOVER", "TAKEOVER"), "the follower forms a shard of its own")
     wait_until(lambda: follower.connect(timeout_s=30).call("SWIM.FOLLOW", "TAKEOVER", "FORCE"), "FORCE")
     equal(missing_keys([follower.address], source.keys), [], "keys that are lost")
