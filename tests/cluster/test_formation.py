@@ -62,7 +62,7 @@ def test_servers_form_a_cluster():
         cluster.wait_replicated()
         lost = next(s for s in first if own_line(s).ranges)
         old = lost.id()
-        lost.kill()
+        lost.lose()  # A keeper that survived could write the state file again.
         for entry in lost.folder.iterdir():
             shutil.rmtree(entry) if entry.is_dir() else entry.unlink()
         lost.start()
