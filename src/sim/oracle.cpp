@@ -230,8 +230,8 @@ void Oracle::on_provider_event(WorldTime now, NodeIndex node, const ShardId& sha
             if (!update.snapshot && update.registers.empty())
               checkers_->acknowledged.on_empty_entry(shard, update.revision.minor);
             const auto is_about_failover = [](const contract::Register& one) {
-              return one.key == "primaryship" || one.key == "in-sync" || one.key == "served" ||
-                     one.key == "home";
+              return one.key == "primaryship" || one.key == "in-sync" || one.key == "former-holders" ||
+                     one.key == "served" || one.key == "home";
             };
             if (!update.snapshot && std::ranges::all_of(update.registers, is_about_failover))
               checkers_->acknowledged.on_failover_entry(shard, update.revision.minor);

@@ -302,6 +302,11 @@ class Operator(SidecarActions, ScalingActions):
         """All servers lose power, and this one stays down."""
         self.take_down(self.running(), self.with_machine, starting=[other for other in self.servers if other is not server])
 
+    def power_cycle_of_running(self):
+        """The servers that were down before stay down."""
+        running = self.running()
+        self.take_down(running, self.with_machine, starting=running)
+
     def readdress(self, server):
         self.stop(server)
         server.port = take_port()

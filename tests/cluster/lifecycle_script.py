@@ -49,7 +49,7 @@ IF_OK = "_if_ok"  # These actions wait for SWIM.STATUS to say OK, and then must 
 WITH_NUMBER = {"start": 6, "migrate": 3, "mend_disk": 2}
 PLAIN = {
     "power_cycle": 5, "stop_all": 2, "start_all": 3, "rolling_restart": 1, "add": 1, "drain": 2, "write": 2, "rollout": 3,
-    "dual_channel": 2,
+    "dual_channel": 2, "power_cycle_of_running": 3,
 }  # fmt: skip
 # These are drawn in addition, and only where there are sidecars.
 SIDECARS = ("no", "some", "all")

@@ -28,6 +28,13 @@ PINNED = {
         wait 1
         stop replica 0
         power_cycle""",
+    "newer_dump_outside_the_list": """
+        shards=0 replicas=2 files=dumps confirmed=yes
+        wait 1
+        stop replica 0
+        wait 2
+        power_cycle_of_running
+        wait 15""",
     "old_dump_and_frozen_replica": """
         shards=0 replicas=1 arbiters=1 files=dumps confirmed=no
         save primary 0

@@ -4,6 +4,22 @@
 
 namespace vswim::core {
 
+namespace {
+
+FormerHolders former_holders_with(const LocalNode& local, const InSyncList& list) {
+  auto holders = local.log.former_holders();
+  // Without a term, the version could not be compared with any later history.
+  if (const DataVersion last = local.copy.last_write(); last.known() && last.term != 0) {
+    for (const auto& node : others_listed(local)) holders[node] = last;
+  }
+  std::erase_if(holders, [&](const auto& one) {
+    return list.nodes.contains(one.first) || !local.view.is_peer(one.first);
+  });
+  return holders;
+}
+
+}  // namespace
+
 // A replica that may never be the primary keeps nothing for a failover.
 bool can_keep(const LocalNode& local, const NodeId& node) {
   return local.view.is_peer(node) && !local.says(node, &NodeInfo::no_failover);
@@ -27,6 +43,9 @@ std::set<NodeId> others_listed(const LocalNode& local) {
 // protect its data if the new home restarts.
 contract::Batch list_batch(const LocalNode& local, const InSyncList& list) {
   contract::Batch batch{local.log_write(in_sync_key, in_sync_text(list))};
+  if (const auto former = former_holders_with(local, list); former != local.log.former_holders())
+    batch.push_back(local.log_write(
+        former_holders_key, former.empty() ? std::nullopt : std::optional(former_holders_text(former))));
   const auto is_at_home = [&](const NodeId& node) { return local.region_of(node) == local.log.home(); };
   if (regions_differ(local.settings.region, local.log.home()) &&
       std::ranges::none_of(list.nodes, is_at_home) && VSWIM_RULE(region_home_follows_list))
@@ -82,9 +101,15 @@ bool ConfirmedCopy::list_protects_nothing() const {
 
 std::set<NodeId> ConfirmedCopy::holders() const {
   if (list_protects_nothing()) return {};
-  auto listed = others_listed(local_);
-  std::erase_if(listed, [&](const NodeId& node) { return !may_have_data(node); });
-  return listed;
+  auto nodes = others_listed(local_);
+  // Such a server lacks the latest confirmed writes, but it may have more of them than this one has loaded from an old file.
+  for (const auto& [node, last_write] : log_.former_holders()) {
+    if (node != local_.self() && can_keep(local_, node) && !local_.is_remote(node) && copy_.is_as_loaded() &&
+        !has_reached(copy_.version(), last_write) && VSWIM_RULE(in_sync_former_holder))
+      nodes.insert(node);
+  }
+  std::erase_if(nodes, [&](const NodeId& node) { return !may_have_data(node); });
+  return nodes;
 }
 
 bool ConfirmedCopy::awaits_holder() const {

@@ -17,9 +17,10 @@ class ConfirmedCopy : Component {
   bool is_in_memory() const;
   // The same, or it has loaded what it saved when it shut down as such a replica. Nothing is confirmed without a listed node.
   bool is_complete() const;
-  std::set<NodeId> holders() const;  // the other listed nodes, unless they are known to have lost their data
-  bool awaits_holder() const;        // It may lack confirmed writes, and a node that has them may come back.
-  bool is_left_out() const;          // The list has others, but not this node.
+  // The other listed nodes and the former ones that may have more than this one, unless they are known to have lost their data.
+  std::set<NodeId> holders() const;
+  bool awaits_holder() const;  // It may lack confirmed writes, and a node that has them may come back.
+  bool is_left_out() const;    // The list has others, but not this node.
 
  private:
   bool may_have_data(const NodeId& node) const;

@@ -1,5 +1,8 @@
 #include "core/registers/in_sync_list.hpp"
 
+#include "base/joined.hpp"
+#include "base/text.hpp"
+
 namespace vswim::core {
 
 namespace {
@@ -25,6 +28,21 @@ std::optional<InSyncList> parse_in_sync(std::string_view text) {
     text = text.find(' ') == text.npos ? std::string_view{} : text.substr(text.find(' ') + 1);
   }
   return list;
+}
+
+std::string former_holders_text(const FormerHolders& holders) {
+  return joined(holders, " ",
+                [](const auto& one) { return one.first.hex() + "=" + version_text(one.second); });
+}
+
+FormerHolders parse_former_holders(std::string_view text) {
+  FormerHolders holders;
+  for (const auto entry : split(text, ' ')) {
+    const auto parts = split(entry, '=');
+    const auto node = parts.size() == 2 ? NodeId::parse(parts[0]) : std::nullopt;
+    if (const auto version = node ? parse_version(parts[1]) : std::nullopt) holders[*node] = *version;
+  }
+  return holders;
 }
 
 }  // namespace vswim::core

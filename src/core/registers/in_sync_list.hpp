@@ -1,12 +1,14 @@
-// The register in which a shard's log names the replicas that have every confirmed write (failover/confirmer.hpp).
+// The registers in which a shard's log names the replicas that have confirmed writes (failover/confirmer.hpp).
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "base/ids.hpp"
+#include "core/registers/data_version.hpp"
 
 namespace vswim::core {
 
@@ -19,5 +21,11 @@ struct InSyncList {
 };
 std::string in_sync_text(const InSyncList& list);
 std::optional<InSyncList> parse_in_sync(std::string_view text);
+
+inline constexpr std::string_view former_holders_key = "former-holders";
+// The members that have been removed from the list, each with the primary's last write at that time.
+using FormerHolders = std::map<NodeId, DataVersion>;
+std::string former_holders_text(const FormerHolders& holders);
+FormerHolders parse_former_holders(std::string_view text);  // It skips the entries that it cannot read.
 
 }  // namespace vswim::core

@@ -10,8 +10,8 @@ namespace {
 // because their bounded reads depend on it.
 std::vector<NodeId> unaffected_by(const LocalNode& local, const contract::Batch& batch) {
   const auto is_about_failover = [](const contract::Write& write) {
-    return write.key == primaryship_key || write.key == in_sync_key || write.key == served_key ||
-           write.key == home_key;
+    return write.key == primaryship_key || write.key == in_sync_key || write.key == former_holders_key ||
+           write.key == served_key || write.key == home_key;
   };
   const auto& named = local.log.primaryship();
   if (local.settings.region.empty() || !named) return {};

@@ -58,6 +58,7 @@ bool LogView::apply(const contract::ShardLogUpdated& update) {
     imports_.clear();
     formation_.reset();
     in_sync_.reset();
+    former_holders_.clear();
     went_on_empty_.reset();
     served_ = {};
     home_.clear();
@@ -100,6 +101,7 @@ bool LogView::apply_register(const contract::Register& reg) {
     if (reg.value) went_on_empty_ = parse_version(*reg.value).value_or(DataVersion{});
     return true;
   }
+  if (reg.key == former_holders_key) former_holders_ = parse_former_holders(reg.value.value_or(""));
   if (reg.key == home_key) home_ = reg.value.value_or("");
   if (reg.key == leftover_key) leftover_ = parse_slot_list(reg.value.value_or("")).value_or(SlotSet{});
   if (reg.key == served_key) {

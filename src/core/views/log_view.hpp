@@ -85,6 +85,7 @@ class LogView {
   const std::optional<Logged<FormationWord>>& formation() const { return formation_; }
   // Which replicas have every write that was confirmed to a client (failover/confirmer.hpp); none: nobody asked.
   const std::optional<Logged<InSyncList>>& in_sync() const { return in_sync_; }
+  const FormerHolders& former_holders() const { return former_holders_; }
   // The shard went on without data after a restart, and nobody has written since. The value is the version of the empty file that
   // its primary had loaded, which is unknown if there was none.
   const std::optional<DataVersion>& went_on_empty() const { return went_on_empty_; }
@@ -122,6 +123,7 @@ class LogView {
   std::map<JobId, Logged<ImportRegister>> imports_;
   std::optional<Logged<FormationWord>> formation_;
   std::optional<Logged<InSyncList>> in_sync_;
+  FormerHolders former_holders_;
   std::optional<Logged<MovingKeys>> moving_keys_;
   std::optional<Logged<cutover::CutoverRecord>> cutover_;
   std::optional<Logged<cutover::SourceRecord>> source_;

@@ -120,6 +120,15 @@ struct Node {
 
 }  // namespace
 
+TEST_CASE("former holders are read as they were written, and an unreadable entry does not hide the others") {
+  Rng rng{5};
+  const FormerHolders holders{{rng.id<NodeId>(), {rng.id<NodeId>().hex(), 3, 100}},
+                              {rng.id<NodeId>(), {rng.id<NodeId>().hex(), 4, 7}}};
+  CHECK(parse_former_holders(former_holders_text(holders)) == holders);
+  CHECK(parse_former_holders("nobody a=b = " + former_holders_text(holders)) == holders);
+  CHECK(parse_former_holders("").empty());
+}
+
 TEST_CASE("the list of nodes that have all is read as it was written, and refused whole") {
   Rng rng{5};
   const InSyncList list{{rng.id<NodeId>(), rng.id<NodeId>()}, GENERATE(true, false)};
