@@ -11,14 +11,6 @@ namespace vswim::core::cutover {
 
 namespace {
 
-std::vector<NodeId> live_members(const LocalNode& local) {
-  std::vector<NodeId> nodes;
-  for (const auto& [id, member] : local.view.members()) {
-    if (member.health != contract::Health::fail) nodes.push_back(id);
-  }
-  return nodes;
-}
-
 Reply reply_of(const Coordinator::Outcome& outcome) {
   const auto warnings = joined(outcome.warnings, ". And ");
   if (!outcome.error.empty())

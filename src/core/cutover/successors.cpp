@@ -96,7 +96,7 @@ void add_unplaced_copies(const Reports& reports, const std::vector<FollowedShard
 }
 
 // The source may have failed over to a server that got the module only afterwards, so neither its key count nor its offset shows
-// that its copy is older. Only the old primary's own file may be discarded without a version. A set reports no slots of its keys.
+// that its copy is older. Only the old primary's own file may be discarded without a version. Only FORCE asks for the slots of keys.
 Entry unranked_member_with_other_writes(const Reports::value_type& chosen, const Reports& reports,
                                         const Choices& choices, const HasAddress& has_address) {
   const Report& successor = chosen.second;
@@ -129,8 +129,8 @@ bool is_ahead_of_its_follower(const Report& replica, const Report& follower) {
           VSWIM_RULE(cutover_compares_terms));
 }
 
-// A follower that has lost its disk returns in a new shard, and may copy a source that has lost its data too. A set reports no
-// slots of its keys.
+// A follower that has lost its disk returns in a new shard, and may copy a source that has lost its data too. Only FORCE asks for
+// the slots of keys.
 bool is_ahead_of_other_followers(const Report& replica, const Reports& reports) {
   bool has_rival = false;
   for (const auto& [node, other] : reports) {

@@ -72,11 +72,11 @@ struct LocalNode {
   std::map<NodeId, Instant> linked_since;  // other members that are not FAIL
   bool copy_left = false;  // It has left a shard as a replica, so CLUSTER RESET drops its keys.
 
-  EngineState engine;  // Role writes these two.
+  EngineState engine;  // Role writes these three.
   DataCopy copy;
-  LeaseState lease;  // Rights writes these two.
-  bool primary_here = false;
   bool follower_here = false;  // It has the rights of its shard's primary, but still copies another cluster.
+  LeaseState lease;            // Rights writes these two.
+  bool primary_here = false;
   ShutdownPhase shutdown = ShutdownPhase::none;  // Shutdown writes this.
 
   bool set_membership(

@@ -21,6 +21,14 @@ bool have_same_place(const ClusterView& view, const contract::Member& a, const c
 
 }  // namespace
 
+std::vector<NodeId> live_members(const LocalNode& local) {
+  std::vector<NodeId> nodes;
+  for (const auto& [id, member] : local.view.members()) {
+    if (id == local.self() || local.view.is_alive(id)) nodes.push_back(id);
+  }
+  return nodes;
+}
+
 std::vector<NodeId> members_at(const LocalNode& local, const ServerAddress& server, bool is_exact) {
   std::vector<NodeId> there, maybe;
   for (const auto& id : local.shard_members()) {

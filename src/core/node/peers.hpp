@@ -1,12 +1,13 @@
 // What follows from the things that other nodes publish about themselves.
-// Returns the other members of this shard that a server may be. An address translation may hide its host. In that case its port
-// decides, unless `is_exact` is set.
 #pragma once
 
 #include "core/node/local_node.hpp"
 
 namespace vswim::core {
 
+std::vector<NodeId> live_members(const LocalNode& local);  // of the whole cluster, including this node
+// Returns the other members of this shard that a server may be. An address translation may hide its host. In that case its port
+// decides, unless `is_exact` is set.
 std::vector<NodeId> members_at(const LocalNode& local, const ServerAddress& server, bool is_exact);
 // If the peer's release is not known yet, a rejected message is safer than a decision that ignores the version.
 bool accepts_versions(const LocalNode& local, const NodeId& peer);

@@ -3,6 +3,7 @@
 #include "base/joined.hpp"
 #include "base/mutation.hpp"
 #include "base/text.hpp"
+#include "core/node/peers.hpp"
 
 namespace vswim::core::shared {
 

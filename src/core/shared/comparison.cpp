@@ -2,6 +2,7 @@
 
 #include "base/joined.hpp"
 #include "base/text.hpp"
+#include "core/node/peers.hpp"
 #include "core/routing/endpoints.hpp"
 
 namespace vswim::core::shared {

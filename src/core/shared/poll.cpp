@@ -25,12 +25,4 @@ bool Poll::step(const LocalNode& local, Outbox& out) {
   return waiting_.empty();
 }
 
-std::vector<NodeId> live_members(const LocalNode& local) {
-  std::vector<NodeId> nodes;
-  for (const auto& [id, member] : local.view.members()) {
-    if (id == local.self() || local.view.is_alive(id)) nodes.push_back(id);
-  }
-  return nodes;
-}
-
 }  // namespace vswim::core::shared

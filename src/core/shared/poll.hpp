@@ -31,6 +31,4 @@ class Poll {
   Instant next_burst_ = Instant::long_ago();
 };
 
-std::vector<NodeId> live_members(const LocalNode& local);  // including this node
-
 }  // namespace vswim::core::shared

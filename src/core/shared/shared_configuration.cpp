@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "core/messages/events.hpp"
+#include "core/node/peers.hpp"
 #include "core/services/deliver.hpp"
 
 namespace vswim::core::shared {
