@@ -13,6 +13,7 @@ import random
 import re
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from cutover_fuzzing import TAGS, Writer, acknowledged, check_writes, keys_of, main
 from harness import Cluster, Server, check, check_server_logs
@@ -167,7 +168,25 @@ class Run:
         self.note(f"DEMOTE: {reply}")
         return reply == "OK"
 
+    def restart_primary_in_pause(self):
+        """The window is a few milliseconds long, so this watches the logs of the followers."""
+        def pauses():
+            return sum(server.log().count("writes are paused at") for server in self.standby)
+
+        victim, delay_s = self.rng.choice(list(filter(is_primary, self.serving)) or self.serving.servers), self.rng.random() / 300
+        before = pauses()
+        with ThreadPoolExecutor() as pool:
+            attempted = pool.submit(self.take_over)
+            while pauses() == before and not attempted.done():
+                time.sleep(0.0005)
+            time.sleep(delay_s)
+            self.restart(victim)
+            attempted.result()
+        self.note(f"restart during the takeover ({victim})")
+
     def promote_in_order(self):
+        if self.rng.random() < 0.4:
+            self.restart_primary_in_pause()
         self.insist(self.take_over, "the standby takes over")
         self.serving, self.standby = self.standby, self.serving
 

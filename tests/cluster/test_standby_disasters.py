@@ -8,10 +8,12 @@ import pytest
 
 from clusters import survives_a_loss
 from expect import HOST
-from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
+from harness import Cluster, Server, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
+from processes import take_port
 from resp import slot_of
 from test_follow import ON_DISK, command_takeover, follow, follows, list_of
+from test_follow_deaths import Gate
 from test_newest_copy import shut_down
 from test_standby import (
     KEYS, demote, key_counts, move_slots, native_source, promote_by_force, source_cluster, standby_of, wait_until_in_step,
@@ -353,6 +355,48 @@ def test_a_forced_promotion_succeeds_if_only_a_former_primary_of_the_source_surv
         follower.cont()
     wait_until(lambda: command_takeover(follower, "FORCE").startswith("OK"), "the takeover", 20)
     wait_until(lambda: len(writable_halves(standby)) == 2, "all slots are served")
+
+
+@pytest.mark.parametrize("end", [shut_down, Server.kill], ids=["shutdown", "kill"])
+def test_a_promotion_completes_if_the_source_fails_over_before_it_confirms_that_its_slots_are_deleted(end):
+    source = source_cluster(1, replicas=2)
+    gate = Gate(source[0], take_port())
+    gate.start()
+    try:
+        source[0].call("CONFIG", "SET", "cluster-announce-port", gate.port)
+        wait_until(lambda: all(f":{gate.port}@" in one.call("CLUSTER", "NODES") for one in source), "the gate is known")
+        (follower,) = standby_of(source, 1)
+        wait_until(lambda: key_counts(source) == [KEYS], "the replicas of the source have all keys")
+        gate.step = (b"DELSLOTSRANGE\r\n$1\r\n0\r\n", True)
+        with ThreadPoolExecutor() as pool:
+            reply = pool.submit(command_takeover, follower)
+            check(gate.reached.wait(30), "the source deletes its slots")
+            end(source[0])
+            check(not reply.result().startswith("OK, but"), "no loss is reported")
+        wait_until(lambda: attempt(follower, "SET", "after", 1), "the standby serves", 60)
+    finally:
+        gate.ended.set()
+        gate.released.set()
+    equal(missing_keys([follower.address], source.keys), [], "keys that are lost")
+    equal(writable_halves(source), [], "the slots that the source serves")
+    equal(follower.log().count("writes are paused at"), 1, "the attempts, of which none may be undone")
+
+
+def test_a_forced_promotion_names_the_server_with_the_only_copy_instead_of_advising_to_discard_it():
+    source = source_cluster(1)
+    standby = standby_of(source, 3)
+    follower = primary_with_replicas(standby)
+    replicas = [server for server in standby if server is not follower]
+    for server in replicas:
+        server.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    wait_until(lambda: key_counts(standby) == [KEYS], "every server has a copy")
+    source.kill()
+    follower.lose()
+    reply = command_takeover(replicas[0], "FORCE")
+    check(f"has {KEYS} keys" in reply and "create a new cluster" not in reply, reply)
+    replicas[0].call("CLUSTER", "FAILOVER", "TAKEOVER")
+    wait_until(lambda: command_takeover(replicas[0], "FORCE").startswith("OK"), "the takeover", 60)
+    equal(missing_keys([replicas[0].address], source.keys), [], "keys that are lost")
 
 
 def test_a_writable_follower_refuses_to_flush_its_copy():

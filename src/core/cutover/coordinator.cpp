@@ -54,21 +54,31 @@ std::string unknown_copy_text(const Reports& reports, const Coordinator::Input& 
   return in.unmet_server;
 }
 
-std::string shortfall_text(const Successors& successors, const Reports& reports) {
+std::string shortfall_text(const Successors& successors, const Reports& reports,
+                           const Coordinator::Input& in) {
   const auto text =
       "no server that can take over has a copy of slots " + slots_text(successors.without_copy, 8) + ". ";
   for (const auto& [node, report] : reports) {
     if (!report.error.empty() && !successors.shards.contains(node))
       return text + "Note that " + report.error + ". Then repeat this command";
   }
-  const auto has_unplaced_keys = [&](const auto& entry) {
-    const auto& report = entry.second;
-    return report.primary.empty() && !report.follower && report.key_count > 0 &&
+  const auto has_keys = [&](const Report& report) {
+    return report.key_count > 0 &&
            (successors.without_copy.all() || (report.with_keys & successors.without_copy).any());
+  };
+  const auto has_unplaced_keys = [&](const auto& entry) {
+    return entry.second.primary.empty() && !entry.second.follower && has_keys(entry.second);
   };
   if (std::ranges::any_of(reports, has_unplaced_keys))
     return text + "Some servers have keys that they have not copied from this source. To serve those, " +
            how_to_serve_unplaced_keys;
+  for (const auto& [node, report] : reports) {
+    if (report.follower && has_keys(report))
+      return text + in.name_of(node) + " has " + std::to_string(report.key_count) +
+             " keys, but is not the follower of its shard. Run CLUSTER FAILOVER TAKEOVER there unless you "
+             "have just done so, "
+             "and repeat this command in a few seconds. To go on without those keys, stop that server first";
+  }
   return text +
          "Start their follower and repeat this command. If a server with a copy is missing from CLUSTER "
          "NODES, run the command there. Or go on without their data: " +
@@ -141,7 +151,7 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Polling& phase, con
     return Outcome{doubt_text(in.name_of(doubt->successor), in.name_of(doubt->other)), {}};
   if (next.successors.without_copy.any()) {
     if (may_search) return Waiting{in.now + poll_timeout};
-    next.shortfall = shortfall_text(next.successors, phase.reports);
+    next.shortfall = shortfall_text(next.successors, phase.reports, in);
   }
   if (next.successors.shards.empty()) return Outcome{"ERR nothing has changed: " + next.shortfall, {}};
   for (const auto& [node, shard] : next.successors.shards) next.reports[node] = phase.reports.at(node);

@@ -38,6 +38,12 @@ std::string_view error_of_pause(const std::vector<Reply>& replies) {
   return is_forbidden ? tried : "";
 }
 
+// The argument holds the replies to read_nodes and read_info_and_keys.
+std::optional<source::ServerState> state_in(const ServerResponse& response) {
+  if (!response.is_complete(2)) return std::nullopt;
+  return source::parse_server_state(response.replies[1], response.replies[0]);
+}
+
 bool copy_has(DataVersion copy, const DataVersion& last_write) {
   if (!VSWIM_UNIT_RULE(cutover_history)) copy.history = last_write.history;
   return has_reached(copy, last_write);
@@ -97,10 +103,17 @@ Stage ShardCutover::reached() const {
 }
 
 std::optional<ServerResponse> ShardCutover::call(ServerCommands commands, Output& out) {
+  return call(record_.source.primary, std::move(commands), out);
+}
+
+std::optional<ServerResponse> ShardCutover::call(const ServerAddress& server, ServerCommands commands,
+                                                 Output& out) {
   if (std::holds_alternative<ServerResponse>(operation_))
     return std::get<ServerResponse>(std::exchange(operation_, NoOperation{}));
-  if (std::holds_alternative<NoOperation>(std::exchange(operation_, InFlight{})))
+  if (std::holds_alternative<NoOperation>(std::exchange(operation_, InFlight{}))) {
     out.request = std::move(commands);
+    out.server = server;
+  }
   return std::nullopt;
 }
 
@@ -115,7 +128,15 @@ void ShardCutover::begin(const FollowedShard& source) {
   record_ = {source};
   copy_ = Copy::follows;
   source_was_taken_ = false;
+  source_peers_.clear();
   error_.clear();
+}
+
+void ShardCutover::note_peers(const source::ServerState& state) {
+  if (!state.runs_module) return;
+  for (auto& server : source::other_servers_of_shard(state)) {
+    if (std::ranges::count(source_peers_, server) == 0) source_peers_.push_back(std::move(server));
+  }
 }
 
 ShardCutover::Phase ShardCutover::finish() {
@@ -186,6 +207,7 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
     const std::string reason = "it is no longer a primary";
     return in.source_failed_over ? fail(reason, Releasing{}) : fail_unless_forced(reason, Releasing{});
   }
+  note_peers(*state);
   const auto& slots = record_.source.slots;
   const bool were_deleted = state->slots.none() && (state->slots_of_others & slots).none();
   if (were_deleted && !in.cluster_has_slots && !order_.forced_slots)
@@ -314,9 +336,8 @@ ShardCutover::Next ShardCutover::advance(const Inspecting& phase, const Input& i
   if (in.now < phase.not_before) return wait_until(phase.not_before, out);
   const auto response = call({read_nodes, read_info_and_keys}, out);
   if (!response) return std::nullopt;
-  const auto state = response->is_complete(2)
-                         ? source::parse_server_state(response->replies[1], response->replies[0])
-                         : std::nullopt;
+  const auto state = state_in(*response);
+  if (state) note_peers(*state);
   former_owner_.reset();
   if (state && state->position && (state->slots & record_.source.slots).none()) {
     former_owner_ = FormerOwner{phase.not_before, {}};
@@ -327,10 +348,11 @@ ShardCutover::Next ShardCutover::advance(const Inspecting& phase, const Input& i
   return after_silence(phase, *response, in);
 }
 
-// Returns nothing if the server is no longer the primary, and it is too late to undo the cutover or not known who has the slots.
+// Returns nothing if the server cannot tell whether its shard has the slots, or is a replica when it is too late to undo the cutover.
 ShardCutover::Next ShardCutover::after_inspection(const source::ServerState& state, const Input& in) {
   // The log gets the slots before the source is closed only if that is native. So it has been restarted with the module since.
   if (in.log_has_slots && state.runs_module) return claim_without_source();
+  if (!state.knows_own_slots && VSWIM_UNIT_RULE(cutover_distrusts_gossip)) return std::nullopt;
   const auto& slots = record_.source.slots;
   const bool may_write = (state.slots & slots).any() && VSWIM_UNIT_RULE(cutover_inspects);
   if (!in.log_has_slots && (may_write || (state.slots_of_others & ~state.slots & slots).any()))
@@ -354,10 +376,37 @@ ShardCutover::Phase ShardCutover::after_silence(const Inspecting& phase, const S
       (!pause->source.runs_module || !VSWIM_UNIT_RULE(cutover_source_failover)))
     return claim(std::nullopt, Copy::complete);
   if (in.log_has_slots && response.refused) return claim_without_source();
+  const std::string reason =
+      state_in(response)
+          ? "it does not serve, and its shard may still have the slots: wait until that shard has a primary"
+          : "it does not answer, and may still have its slots: start it again";
+  const bool may_have_successor = !source_peers_.empty() && VSWIM_UNIT_RULE(cutover_finds_successor);
   return fail_unless_forced(
-      "it does not answer, and may still have its slots: start it again, or SWIM.FOLLOW TAKEOVER FORCE goes "
-      "on without it",
-      Inspecting{in.now + inspection_interval, pause});
+      reason + ", or SWIM.FOLLOW TAKEOVER FORCE goes on without it",
+      may_have_successor ? Phase{Searching{}} : Inspecting{in.now + inspection_interval, pause});
+}
+
+// A successor that has the slots shows in the topology of the source, but one that has none does not.
+ShardCutover::Next ShardCutover::advance(const Searching& phase, const Input& in, Output& out) {
+  if (phase.index == source_peers_.size()) return Inspecting{in.now + inspection_interval};
+  const auto response = call(source_peers_[phase.index], {read_nodes, read_info_and_keys}, out);
+  if (!response) return std::nullopt;
+  const auto state = state_in(*response);
+  if (!state || !state->runs_module || !state->knows_own_slots || state->slots.any())
+    return Searching{phase.index + 1};
+  source::Shard successor;  // The server may also be the primary of another shard by now.
+  source::add_primary_info(successor, reply_text(response->replies[1]));
+  if (!successor.continues(in.copy.history)) return Searching{phase.index + 1};
+  std::swap(record_.source.primary, source_peers_[phase.index]);
+  error_.clear();
+  return Redirecting{};
+}
+
+ShardCutover::Next ShardCutover::advance(const Redirecting&, const Input& in, Output& out) {
+  const auto committed = write(Write::record, out);
+  if (!committed) return std::nullopt;
+  if (*committed) return Inspecting{in.now};
+  return Redirecting{};
 }
 
 }  // namespace vswim::core::cutover

@@ -8,13 +8,15 @@
 //   Closing, Recording          It ends the source's reads and connections, and records that the shard may serve.
 //
 // Before Claiming the cutover can be undone (Releasing, Erasing), and the pause ends by itself if the follower dies. After a lost
-// response, a restart or a failover, the follower finds out from the source which way it has to go (Inspecting).
+// response, a restart or a failover, the follower finds out from the source which way it has to go (Inspecting). If a source with
+// the module has failed over after its slots were deleted, the cutover goes on with the new primary (Searching, Redirecting).
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "base/time.hpp"
 #include "core/cutover/messages.hpp"
@@ -41,7 +43,8 @@ class ShardCutover {
   enum class Write : std::uint8_t { nothing, record, record_and_slots, erase_record };
   // There is at most one request or write at a time. Its outcome has to be passed to on_response() or on_written().
   struct Output {
-    ServerCommands request{};  // to the source primary
+    ServerCommands request{};
+    ServerAddress server{};  // that gets the request
     Write write = Write::nothing;
     bool wants_offset = false;  // The next input should have a fresh position.
     bool has_paused = false;    // The stage `paused` has just been reached.
@@ -120,6 +123,10 @@ class ShardCutover {
     Instant not_before;
     std::optional<Pause> pause{};  // during which this server had every write
   };
+  struct Searching {
+    std::size_t index = 0;  // in `source_peers_`
+  };
+  struct Redirecting {};
   struct Draining {
     WriteBlock block;
     DataVersion last_write;
@@ -137,8 +144,9 @@ class ShardCutover {
     bool has_paused = true;          // Otherwise any pause is that of another standby, and has to stay.
   };
   struct Erasing {};
-  using Phase = std::variant<Idle, Preparing, Reserving, Prepared, Pausing, CatchingUp, Paused, Blocking,
-                             Inspecting, Draining, Claiming, Closing, Recording, Releasing, Erasing>;
+  using Phase =
+      std::variant<Idle, Preparing, Reserving, Prepared, Pausing, CatchingUp, Paused, Blocking, Inspecting,
+                   Searching, Redirecting, Draining, Claiming, Closing, Recording, Releasing, Erasing>;
   using Next = std::optional<Phase>;  // Without a value, the machine stays in its phase.
 
   struct NoOperation {};
@@ -154,6 +162,8 @@ class ShardCutover {
   Next advance(const Paused& phase, const Input& in, Output& out) const;
   Next advance(const Blocking& phase, const Input& in, Output& out);
   Next advance(const Inspecting& phase, const Input& in, Output& out);
+  Next advance(const Searching& phase, const Input& in, Output& out);
+  Next advance(const Redirecting&, const Input& in, Output& out);
   Next advance(const Draining& phase, const Input& in, Output& out);
   Next advance(const Claiming& phase, const Input& in, Output& out);
   Next advance(const Closing& phase, const Input& in, Output& out);
@@ -165,9 +175,11 @@ class ShardCutover {
 
   // These start the operation when they are first called in a phase, and return its outcome once there is one.
   std::optional<ServerResponse> call(ServerCommands commands, Output& out);
+  std::optional<ServerResponse> call(const ServerAddress& server, ServerCommands commands, Output& out);
   std::optional<bool> write(Write what, Output& out);
 
   void begin(const FollowedShard& source);
+  void note_peers(const source::ServerState& state);
   Phase finish();
   Phase fail(const std::string& reason, Phase next);
   Phase fail_unless_forced(const std::string& reason, Phase next);
@@ -182,6 +194,7 @@ class ShardCutover {
   Copy copy_ = Copy::follows;
   bool source_was_taken_ = false;  // Another standby has its slots, and may have taken writes since.
   std::optional<FormerOwner> former_owner_;
+  std::vector<ServerAddress> source_peers_;  // One of them may replace a source primary with the module.
   std::string error_;
 };
 

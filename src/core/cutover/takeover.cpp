@@ -151,11 +151,9 @@ Report Takeover::own_report(std::uint64_t id, bool with_slots) const {
 
 // ---- the machine's requests and writes ----
 
-void Takeover::send_to_source(ServerCommands commands) {
+void Takeover::send_to_source(const ServerAddress& server, ServerCommands commands) {
   uses_.client.send(s_.requester,
-                    {.to = machine_.record().source.primary,
-                     .commands = std::move(commands),
-                     .lane = ServerRequest::Lane::cutover},
+                    {.to = server, .commands = std::move(commands), .lane = ServerRequest::Lane::cutover},
                     [this](const ServerResponse& response) {
                       const ServerResponse gone{response.id, {}, "it now runs this module", true};
                       machine_.on_response(is_from_member(local_, response) ? gone : response);
@@ -209,10 +207,21 @@ void Takeover::write_to_log(ShardCutover::Write what) {
 
 // ---- its inputs ----
 
-bool Takeover::source_answers_for(const SlotSet& slots, const ServerAddress& except) const {
+bool Takeover::source_answers_for(const SlotSet& slots) const {
   return uses_.following.topology() != nullptr &&
          std::ranges::any_of(uses_.following.topology()->shards, [&](const source::Shard& shard) {
-           return shard.answers && shard.primary != except && (shard.slots & slots).any();
+           return shard.answers && (shard.slots & slots).any();
+         });
+}
+
+// The last topology is kept when the source lists no slots any more. And a primary that does not serve yet lists those of gossip.
+bool Takeover::source_has_failed_over() const {
+  const auto& followed = machine_.record().source;
+  const auto* topology = uses_.following.topology();
+  return topology != nullptr && !uses_.following.monitor().has_lost_source() &&
+         std::ranges::any_of(topology->shards, [&](const source::Shard& shard) {
+           return shard.answers && !shard.is_resuming && shard.primary != followed.primary &&
+                  (shard.slots & followed.slots).any();
          });
 }
 
@@ -234,14 +243,13 @@ void Takeover::complete_with_others() {
 }
 
 ShardCutover::Input Takeover::input_of() const {
-  const auto& [primary, slots] = machine_.record().source;
   return {.now = now_,
           .copy = source::stream_position(engine_.history, engine_.offset),
           .is_linked = engine_.is_linked(),
           .logged = cutover_record(local_),
           .log_has_slots = cutover_record(local_) != nullptr && log_.slots().owns_any(),
           .serves = local_.primary_here,
-          .source_failed_over = !machine_.is_idle() && source_answers_for(slots, primary),
+          .source_failed_over = !machine_.is_idle() && source_has_failed_over(),
           .cluster_has_slots = !machine_.is_idle() && !unserved_slots(local_).all(),
           .is_syncing = engine_.sync_in_progress};
 }
@@ -272,7 +280,7 @@ std::optional<std::pair<NodeId, Report>> Takeover::step() {
   if (out.has_paused)
     out_.notice("writes are paused at " + machine_.record().source.primary.text() +
                 ", and this server has received all of them");
-  if (!out.request.empty()) send_to_source(std::move(out.request));
+  if (!out.request.empty()) send_to_source(out.server, std::move(out.request));
   if (out.write != Write::nothing) write_to_log(out.write);
   if (out.wants_offset) out_.want_report();
   clock_.wake_at(out.deadline);

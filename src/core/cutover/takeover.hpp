@@ -33,10 +33,11 @@ class Takeover : Component {
   CopyKind kind_of_copy() const;
   void add_follower_state(const FollowedShard& followed, Report& report) const;
   Report own_report(std::uint64_t id, bool with_slots) const;
-  void send_to_source(ServerCommands commands);
+  void send_to_source(const ServerAddress& server, ServerCommands commands);
   void on_claimed();
   void write_to_log(ShardCutover::Write what);
-  bool source_answers_for(const SlotSet& slots, const ServerAddress& except = {}) const;
+  bool source_answers_for(const SlotSet& slots) const;
+  bool source_has_failed_over() const;
   void complete_with_others();
   ShardCutover::Input input_of() const;
   void obey(const Request& request);

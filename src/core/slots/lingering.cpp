@@ -37,6 +37,8 @@ void Lingering::add_published() {
   for (const Slot slot : slot_list(published & ~log_.slots().owned()))
     claims_.set(slot, {SlotState::active, 0, {}});
   if (claims_.owns_any()) until_ = now_ + linger_time;
+  // A standby that is taking over has to see at once that this shard has given up all of its slots.
+  if (!log_.slots().owns_any()) deleted_ |= published;
 }
 
 // Forgets the taker of slots that gossip routes by now. A claim below this shard's may be left from an earlier time.

@@ -36,6 +36,7 @@ NodeLine parse_node(const std::vector<std::string_view>& fields) {
   const auto flags = split(fields[flags_field], ',');
   const auto has = [&](std::string_view flag) { return std::ranges::count(flags, flag) > 0; };
   NodeLine node;
+  node.id = fields.front();
   node.address = client_address(fields[address_field]);
   node.primary_id = fields[primary_field];
   node.is_self = has("myself");
@@ -117,6 +118,7 @@ std::optional<ServerState> parse_server_state(const Reply& info, const Reply& no
   ServerState state;
   state.runs_module = runs_module(text);
   state.position = primary_position(text);
+  state.knows_own_slots = !state.runs_module || info_value(text, "swim_role") == "primary";
   state.is_standalone = is_plain(nodes);
   if (state.is_standalone) {
     (state.position ? state.slots : state.slots_of_others).set();
@@ -129,6 +131,17 @@ std::optional<ServerState> parse_server_state(const Reply& info, const Reply& no
   }
   if (std::ranges::none_of(state.nodes, &NodeLine::is_self)) return std::nullopt;
   return state;
+}
+
+std::vector<ServerAddress> other_servers_of_shard(const ServerState& state) {
+  const auto primary_of = [](const NodeLine& node) { return node.is_replica ? node.primary_id : node.id; };
+  const auto self = std::ranges::find_if(state.nodes, &NodeLine::is_self);
+  std::vector<ServerAddress> servers;
+  for (const auto& node : state.nodes) {
+    const auto address = parse_address(node.address);
+    if (address && !node.is_self && primary_of(node) == primary_of(*self)) servers.push_back(*address);
+  }
+  return servers;
 }
 
 std::uint64_t generation_in(const Reply& cluster_info) {

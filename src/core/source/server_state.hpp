@@ -26,7 +26,7 @@ std::optional<DataVersion> primary_position(
     std::string_view info);  // There is none unless the server is a primary.
 
 struct NodeLine {  // of CLUSTER NODES
-  std::string address, primary_id;
+  std::string id, address, primary_id;
   SlotSet slots;
   bool is_self = false, is_replica = false, is_alive = false;
   bool has_open_slots = false;  // Some are being migrated key by key.
@@ -40,11 +40,14 @@ std::string nodes_as_seen_by(std::string_view text, const std::string& id, const
 struct ServerState {
   bool is_standalone = false, runs_module = false, has_open_slots = false;
   std::optional<DataVersion> position;  // Only a primary has one.
+  // A server with the module lists slots from gossip, which may be out of date, unless it is a primary with a lease.
+  bool knows_own_slots = true;
   SlotSet slots, slots_of_others;
   std::vector<NodeLine> nodes;
 };
 // The arguments are the replies to INFO replication swim and to CLUSTER NODES.
 std::optional<ServerState> parse_server_state(const Reply& info, const Reply& nodes);
+std::vector<ServerAddress> other_servers_of_shard(const ServerState& state);
 // The number of takeovers that have led to the slots of a server with the module, or 0 if it does not tell.
 std::uint64_t generation_in(const Reply& cluster_info);
 bool lists_open_migration(

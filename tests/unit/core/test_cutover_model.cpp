@@ -30,6 +30,8 @@ struct Source {
   std::string replicas_to_write = "0";
   Instant paused_until = Instant::long_ago();
   std::set<int> named_clients{};
+  std::string host = "b", former_history{};
+  bool has_old_primary = false;  // The server that it has replaced runs again, as its replica.
 
   bool listens() const { return alive && !closed; }
   bool reads() const { return listens() && has_slots; }
@@ -41,10 +43,36 @@ struct Source {
     *this = {kind, {"second", 0, data.writes}, true, false, kind != Kind::module || has_slots};
   }
 
+  // The replica of a primary with the module takes over after the slots have been deleted.
+  void fail_over_without_slots() {
+    *this = {.kind = kind,
+             .data = {"successor", data.offset, data.writes},
+             .has_slots = false,
+             .host = "c",
+             .former_history = data.history};
+  }
+
+  // It still has the slots of its shard from gossip.
+  ServerResponse answer_of_old_primary(const ServerCommands& commands) const {
+    if (!has_old_primary) return {0, {}, "Connection refused", true};
+    ServerResponse answer;
+    for (const auto& words : commands) {
+      answer.replies.push_back(
+          Reply::bulk(words[0] == "INFO"
+                          ? "role:slave\nswim_role:replica"
+                          : "a b:1@1 myself,slave r 0 0 1 connected\nr c:1@1 master - 0 0 1 connected 0-1"));
+    }
+    return answer;
+  }
+
   Reply cluster(const std::vector<std::string>& words) {
     if (kind == Kind::plain) return Reply::error("ERR This instance has cluster support disabled");
+    if (words[1] == "NODES" && host == "c")
+      return Reply::bulk("a b:1@1 slave r 0 0 1 connected\nr c:1@1 myself,master - 0 0 1 connected");
     if (words[1] == "NODES")
-      return Reply::bulk(std::string("a b:1@1 myself,master - 0 0 1 connected") + (has_slots ? " 0-1" : ""));
+      return Reply::bulk(
+          std::string("r c:1@1 slave a 0 0 1 connected\na b:1@1 myself,master - 0 0 1 connected") +
+          (has_slots ? " 0-1" : ""));
     if (words[1] == "GETSLOTMIGRATIONS") return Reply{Reply::Array{}};
     if (words.back() == "0") return Reply::error("ERR 1 is greater than 0");
     return std::exchange(has_slots, false) ? Reply::ok() : Reply::error("ERR unassigned");
@@ -69,8 +97,9 @@ struct Source {
     if (words[0] == "CLUSTER") return cluster(words);
     if (words[0] == "CONFIG") return config(words);
     if (words[0] == "INFO")
-      return Reply::bulk("role:master\nmaster_replid:" + data.history + "\nmaster_repl_offset:" +
-                         std::to_string(data.offset) + (kind == Kind::module ? "\nswim_role:primary" : ""));
+      return Reply::bulk("role:master\nmaster_replid:" + data.history + "\nmaster_replid2:" + former_history +
+                         "\nmaster_repl_offset:" + std::to_string(data.offset) +
+                         (kind == Kind::module ? "\nswim_role:primary" : ""));
     if (words.back() == "WRITE")
       paused_until = std::max(paused_until, now + milliseconds(std::stol(words[2])));
     if (words.back() == "UNPAUSE") paused_until = now;
@@ -79,8 +108,9 @@ struct Source {
     return words[0] == "CLIENT" && words[1] == "LIST" ? client_list() : Reply::ok();
   }
 
-  ServerResponse answer(Instant now, const ServerCommands& commands, int client) {
-    if (!listens()) return {0, {}, "Connection refused", true};
+  ServerResponse answer(Instant now, const ServerAddress& to, const ServerCommands& commands, int client) {
+    if (to.host == "b" && host != "b") return answer_of_old_primary(commands);
+    if (!listens() || to.host != host) return {0, {}, "Connection refused", true};
     ServerResponse answer;
     for (const auto& words : commands) answer.replies.push_back(run(now, words, client));
     return answer;
@@ -132,8 +162,9 @@ class World {
     if (owns_ || forced_ || source_.heir) return;
     if (fault(70)) cutover_.advance_to(static_cast<Stage>(1 + rng_.below(3)), shard());
     if (fault(1)) cutover_.abort();
-    if (source_.alive || answer_) return;
     const bool waited_for = write_ == Write::nothing && (cutover_.is_idle() || !cutover_.error().empty());
+    if (source_.host != "b" && waited_for && percent(30)) source_.has_old_primary = true;
+    if (source_.alive || answer_) return;
     if (waited_for && percent(20)) {
       forced_ = true;
     } else if ((waited_for || (!missed_ && !source_.barred(now_))) && percent(30)) {
@@ -146,9 +177,11 @@ class World {
     if (fault(4) && !std::exchange(died_, true)) {
       source_.alive = false;
       source_.heir = source_.kind == Kind::module && source_.has_slots;
+      if (source_.kind == Kind::module && !source_.has_slots && percent(50))
+        source_.fail_over_without_slots();
     }
     if (!fault(4)) return;
-    if (percent(50)) source_.answer(now_, asked_, client_);
+    if (percent(50)) source_.answer(now_, asked_server_, asked_, client_);
     if (percent(50)) commit();
     // Who dies as a primary without a replica loses what it has not saved, in any cluster.
     if (!serves()) data_ = {};
@@ -160,7 +193,8 @@ class World {
   }
 
   void traffic() {
-    linked_ = source_.listens() && !cut_ && !cutover_.has_final_copy() && !serves();
+    const bool knows_primary = (record_ ? record_->source : shard()).primary.host == source_.host;
+    linked_ = knows_primary && source_.listens() && !cut_ && !cutover_.has_final_copy() && !serves();
     if (linked_ && !fault(30)) data_ = source_.data;
     if (source_.writes(now_)) {
       source_.data.offset += std::string_view("*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n").size();
@@ -178,7 +212,7 @@ class World {
   void follower() {
     if (!asked_.empty()) {
       const ServerResponse lost{0, {}, "no answer in time", false};
-      auto answer = fault(15) ? lost : source_.answer(now_, asked_, client_);
+      auto answer = fault(15) ? lost : source_.answer(now_, asked_server_, asked_, client_);
       missed_ = missed_ || answer.refused;
       if (fault(15)) {
         answer.replies.resize(rng_.below(answer.replies.size()));
@@ -198,6 +232,7 @@ class World {
     auto out = cutover_.step({now_, source::stream_position(data_.history, data_.offset), linked_,
                               record_ ? &*record_ : nullptr, owns_, serves(), source_.heir && !storm_});
     asked_ = std::move(out.request);
+    asked_server_ = out.server;
     write_ = out.write;
     told_ = told_ || cutover_.may_lack_writes();
   }
@@ -217,6 +252,7 @@ class World {
   Data data_;
   std::optional<CutoverRecord> record_;
   ServerCommands asked_;
+  ServerAddress asked_server_;
   std::optional<ServerResponse> answer_;
   Write write_ = Write::nothing;
   bool owns_ = false, linked_ = true, cut_ = false, storm_ = true;
