@@ -18,6 +18,17 @@ FormerHolders former_holders_with(const LocalNode& local, const InSyncList& list
   return holders;
 }
 
+// Servers may also return with each other's addresses. So the one in its place must not be known to have had a place of its own.
+bool has_lost_its_disk(const LocalNode& local, const NodeId& node) {
+  const auto* member = local.view.member(node);
+  const auto other = member == nullptr ? std::nullopt : replacement_of(local, *member);
+  if (!other || other == local.self())
+    return false;  // This node cannot tell whether it was in that place before.
+  if (!local.view.is_peer(*other)) return local.slots_of(local.view.member(*other)->shard).none();
+  const auto listed = others_listed(local);
+  return !listed.contains(node) || !listed.contains(*other);
+}
+
 }  // namespace
 
 // A replica that may never be the primary keeps nothing for a failover.
@@ -55,11 +66,11 @@ contract::Batch list_batch(const LocalNode& local, const InSyncList& list) {
 
 void ConfirmedCopy::step() {
   constexpr Duration report_interval = milliseconds(20);
-  for (const auto& node : others_listed(local_)) {
-    if (view_.member(node) == nullptr || view_.is_alive(node)) continue;
-    // This node cannot tell whether it was in that place before.
-    if (replacement_of(local_, *view_.member(node)).value_or(local_.self()) != local_.self())
-      s_.replaced.insert(node);
+  std::erase_if(s_.replaced, [&](const NodeId& node) {
+    return view_.member(node) != nullptr && view_.member(node)->health == contract::Health::ok;
+  });
+  for (const auto& node : local_.shard_members()) {
+    if (log_.in_sync() && !view_.is_alive(node) && has_lost_its_disk(local_, node)) s_.replaced.insert(node);
   }
   auto& catch_up = s_.catch_up;
   if (local_.primary_here || !engine_.is_linked() || !copy_.is_current()) {
@@ -99,16 +110,22 @@ bool ConfirmedCopy::list_protects_nothing() const {
          VSWIM_RULE(in_sync_given_up) && local_.says(log_.primaryship()->node, &NodeInfo::compares_versions);
 }
 
-std::set<NodeId> ConfirmedCopy::holders() const {
+std::set<NodeId> ConfirmedCopy::listed_holders() const {
   if (list_protects_nothing()) return {};
   auto nodes = others_listed(local_);
-  // Such a server lacks the latest confirmed writes, but it may have more of them than this one has loaded from an old file.
+  std::erase_if(nodes, [&](const NodeId& node) { return !may_have_data(node); });
+  return nodes;
+}
+
+std::set<NodeId> ConfirmedCopy::holders() const {
+  if (list_protects_nothing()) return {};
+  auto nodes = listed_holders();
+  // Such a server lacks the latest confirmed writes, but it may have more of them than this one.
   for (const auto& [node, last_write] : log_.former_holders()) {
-    if (node != local_.self() && can_keep(local_, node) && !local_.is_remote(node) && copy_.is_as_loaded() &&
+    if (node != local_.self() && can_keep(local_, node) && !local_.is_remote(node) && may_have_data(node) &&
         !has_reached(copy_.version(), last_write) && VSWIM_RULE(in_sync_former_holder))
       nodes.insert(node);
   }
-  std::erase_if(nodes, [&](const NodeId& node) { return !may_have_data(node); });
   return nodes;
 }
 
@@ -120,7 +137,7 @@ bool ConfirmedCopy::awaits_holder() const {
 }
 
 bool ConfirmedCopy::is_left_out() const {
-  return VSWIM_RULE(in_sync) && !is_listed(local_) && !holders().empty();
+  return VSWIM_RULE(in_sync) && !is_listed(local_) && !listed_holders().empty();
 }
 
 }  // namespace vswim::core

@@ -24,6 +24,7 @@ class ConfirmedCopy : Component {
 
  private:
   bool may_have_data(const NodeId& node) const;
+  std::set<NodeId> listed_holders() const;
   bool list_protects_nothing() const;
 
   struct CatchUp {
@@ -35,7 +36,7 @@ class ConfirmedCopy : Component {
   struct State {
     bool has_caught_up = false;
     std::optional<CatchUp> catch_up;
-    std::set<NodeId> replaced;  // listed nodes that are lost with their disks
+    std::set<NodeId> replaced;  // members that are lost with their disks
   } s_;
 };
 

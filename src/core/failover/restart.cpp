@@ -262,7 +262,8 @@ std::string Restart::wait_warning() const {
   return "waiting for " +
          joined(awaited_holders(), ", ", [&](const NodeId& node) { return local_.name_of(node); }) +
          ", which may have writes that were confirmed to clients and that this node lacks. "
-         "To serve without them, run CLUSTER FAILOVER FORCE on this node";
+         "To serve without them, run the command that SWIM.STATUS prints, which names the running server "
+         "with the newest data";
 }
 
 bool Restart::resume_by_force() {

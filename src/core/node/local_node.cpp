@@ -9,7 +9,12 @@ LocalNode::LocalNode(Settings initial, const SlotKeyCounts& key_counts, Instant 
     : started(start), clock(start), settings(std::move(initial)), counts(key_counts) {}
 LocalNode::~LocalNode() = default;
 bool LocalNode::set_membership(const contract::MembershipChanged& membership) {
+  for (const auto& member : membership.members) {
+    if (const auto* known = view.member(member.id); known != nullptr && known->address != member.address)
+      moved.insert(member.id);
+  }
   const bool has_changed = view.set_membership(membership);
+  std::erase_if(moved, [&](const NodeId& id) { return view.member(id) == nullptr; });
   const auto is_linked = [&](const NodeId& id) { return id != self() && view.is_alive(id); };
   std::erase_if(linked_since, [&](const auto& entry) { return !is_linked(entry.first); });
   for (const auto& [id, member] : view.members()) {

@@ -8,14 +8,16 @@ namespace vswim::core {
 
 namespace {
 
-// They have the same name and port or, where names are not announced, the same address.
-bool have_same_place(const ClusterView& view, const contract::Member& a, const contract::Member& b) {
-  const auto *one = view.info(a.id), *other = view.info(b.id);
+// They have the same name and port or, where names are not announced, the same address. A server that has come from another address has
+// only been given a free one, as containers are.
+bool is_in_place_of(const LocalNode& local, const contract::Member& a, const contract::Member& b) {
+  const auto *one = local.view.info(a.id), *other = local.view.info(b.id);
   if (one == nullptr || other == nullptr || one->hostname != other->hostname) return false;
   const bool same_client_address = !one->client_ipv4.empty() && one->client_ipv4 == other->client_ipv4 &&
                                    one->client_port == other->client_port &&
                                    one->client_tls_port == other->client_tls_port;
-  if (one->hostname.empty() && !same_client_address) return a.address == b.address;
+  if (one->hostname.empty() && !same_client_address)
+    return a.address == b.address && !local.moved.contains(a.id);
   return one->port == other->port && (one->port != 0 || one->tls_port == other->tls_port);
 }
 
@@ -79,7 +81,7 @@ std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Mem
   constexpr Duration rumour_delay = seconds(10);  // News of the lost server may arrive after its replacement.
   std::optional<NodeId> there;
   for (const auto& [id, member] : local.view.members()) {
-    if (member.health != contract::Health::ok || !have_same_place(local.view, gone, member)) continue;
+    if (member.health != contract::Health::ok || !is_in_place_of(local, member, gone)) continue;
     if (there) return std::nullopt;
     there = id;
   }

@@ -87,6 +87,11 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
       waiting.survivor = best_survivor(shard, true);
       waiting.command = "CLUSTER FAILOVER TAKEOVER";
       waiting.two_primaries = awaits_somebody = true;
+      for (const auto& node : shard.nodes) {
+        if (!node.facts && !node.arbiter && !node.replacement &&
+            std::ranges::count(nodes, node.id, &Node::id) == 0)
+          waiting.missing_copies.push_back(node.address);
+      }
       break;
     case Cause::no_failover:
     case Cause::no_recent_copy:
@@ -108,7 +113,8 @@ std::optional<Waiting> waiting_of(const Cluster& cluster, const Finding& finding
   if (finding.cause != Cause::not_serving && !waiting.survivor->facts->version.known())
     waiting.command = "CLUSTER FAILOVER TAKEOVER";
   // Nobody knows what a forgotten primary had.
-  if (!nodes.empty() && !waiting.survivor->facts->is_orphan) waiting.lost_bytes = 0;
+  if (!nodes.empty() && !waiting.survivor->facts->is_orphan && waiting.missing_copies.empty())
+    waiting.lost_bytes = 0;
   for (const auto* node : nodes) {
     const auto& awaited = waiting.awaited.emplace_back(last_seen(shard, *node));
     if (awaited.only_votes || !waiting.lost_bytes) continue;
@@ -142,6 +148,9 @@ std::string cost_text(const Waiting& waiting) {
               (facts.keys == 1 ? " key" : " keys") + ", at offset " + std::to_string(facts.offset) + ". ";
   if (!waiting.replaced.empty())
     text += "Writes that only the shard of " + some_of(waiting.replaced) + " has are lost. ";
+  if (!waiting.missing_copies.empty())
+    text += "Newer data may also be on " + some_of(waiting.missing_copies) +
+            ", which this shard does not need for its quorum. ";
   if (waiting.lost_bytes && std::ranges::all_of(waiting.awaited, &Awaited::only_votes))
     return text + "The missing servers hold no data";
   text += "Data that only the missing servers have is lost: ";

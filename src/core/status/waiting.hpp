@@ -27,6 +27,7 @@ struct Waiting {  // points into the Cluster that it is about
   std::optional<std::uint64_t> lost_bytes;
   std::vector<std::string>
       replaced;  // These servers of a replaced shard lose their data when this one serves again.
+  std::vector<std::string> missing_copies;  // the addresses of members that do not answer, and have no vote
 };
 
 // If versions do not decide, this is the primary unless that is empty, then a copy with a version, and then the highest offset.

@@ -1,0 +1,101 @@
+#!/usr/bin/python3
+"""After a crash of several servers, a shard waits for those that may have confirmed writes, and for no others."""
+import shutil
+
+import pytest
+
+from harness import check, equal, main, wait_until
+from lifecycle_operator import attempt
+from sets import DataSet
+from test_newest_copy import DUMPS, shut_down, write
+
+pytestmark = pytest.mark.module_only("a native cluster has no confirmed writes")
+
+CONFIG = DUMPS | {"swim.min-sync-replicas": 1, "swim.keeper": "no"}
+
+
+def saved_set(arbiters=0):
+    """Returns a set of three whose dumps lack all later writes, and its primary and replicas."""
+    data = DataSet(3, arbiters, config=CONFIG).start()
+    write(data, "SET", "key", "old")
+    wait_until(lambda: data.primary().fields("SWIM.CLUSTER", "INFO")["swim_in_sync_replicas"] == "2", "both replicas count")
+    for server in data.servers:
+        server.save()
+    return data, data.primary(), *data.replicas()
+
+
+def crash(*servers):
+    for server in servers:
+        server.stop()  # None of them may see the others die.
+    for server in servers:
+        server.kill()
+
+
+def check_waits_for(holder, data, primary):
+    wait_until(lambda: "restart: waiting for" in primary.log(), "the primary waits", 60)
+    primary.runs_longer_than(int(primary.fields("INFO", "server")["uptime_in_seconds"]) + 3, "it could have resumed")
+    equal([attempt(server, "SET", "key", "lost") for server in data.running()], [None, None], "the replies to a write")
+    holder.start()
+    wait_until(lambda: data.primary().call("GET", "key") == "confirmed", "the confirmed write is served", 60)
+
+
+def test_a_member_at_the_address_of_another_does_not_replace_it():
+    data, primary, holder, other = saved_set()
+    write(data, "SET", "key", "confirmed")
+    holder.save()
+    crash(*data.servers)
+    holder.port, other.port = other.port, holder.port
+    primary.start()
+    other.start()
+    check_waits_for(holder, data, primary)
+
+
+def test_a_server_counts_again_after_it_was_started_with_an_empty_folder_by_mistake():
+    data, primary, holder, other = saved_set(arbiters=2)
+    holder.kill()
+    real_folder = holder.folder.rename(holder.folder.with_name("unmounted"))
+    holder.folder.mkdir()
+    holder.start()
+    wait_until(lambda: holder.replication().get("master_link_status") == "up", "the empty server has joined", 60)
+    holder.kill()
+    shutil.rmtree(holder.folder)
+    real_folder.rename(holder.folder)
+    holder.start()
+    wait_until(lambda: holder.replication().get("master_link_status") == "up", "the server is back", 60)
+    other.call("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")
+    other.call("CLIENT", "KILL", "TYPE", "MASTER")
+    wait_until(lambda: primary.call("SET", "key", "confirmed"), "the write is confirmed")
+    holder.save()
+    crash(primary, holder)
+    primary.start()
+    check_waits_for(holder, data, primary)
+
+
+def test_a_former_holder_that_returns_without_its_disk_is_not_awaited():
+    data, primary, lost, other = saved_set()
+    lost.lose()
+    write(data, "SET", "key", "new")
+    crash(primary, other)
+    shutil.rmtree(lost.folder)
+    lost.folder.mkdir()
+    data.start()
+    wait_until(lambda: data.primary().call("SET", "key", "later"), "the set accepts writes", 60)
+
+
+def test_the_cost_of_a_takeover_names_a_stopped_replica_that_has_no_vote():
+    data, primary, holder, other = saved_set(arbiters=2)
+    write(data, "SET", "key", "confirmed")
+    shut_down(holder)
+    crash(primary, other, *data.arbiters)
+    primary.start()
+
+    def advice():
+        text = " ".join(primary.call("SWIM.STATUS"))
+        return text if "CLUSTER FAILOVER TAKEOVER" in text else None
+
+    text = wait_until(advice, "the status offers a takeover", 60)
+    check("hold no data" not in text and f":{holder.port}" in text.partition("continues with")[2], text)
+
+
+if __name__ == "__main__":
+    main()
