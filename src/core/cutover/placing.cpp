@@ -72,7 +72,15 @@ std::vector<Address> Placing::servers_to_meet() const {
     for (const auto& shard : source->shards)
       add(NodeId::parse(shard.id), {shard.ip.empty() ? shard.primary.host : shard.ip, shard.primary.port});
   } else {
-    for (const auto& [id, peer] : following_.monitor().peers()) add(id, peer.address);
+    for (const auto& [id, peer] : following_.monitor().peers()) {
+      add(id, peer.address);
+      // A member that answers clients long after it has failed may have joined another group of servers without this one.
+      const auto* member = view_.member(id);
+      const bool has_left = member != nullptr && !member->answers_probes &&
+                            member->health == contract::Health::fail &&
+                            peer.seen_at > member->suspected_at + time_to_meet;
+      if (const auto bus = has_left ? bus_address(peer.address) : std::nullopt) found.push_back(*bus);
+    }
   }
   return found;
 }
