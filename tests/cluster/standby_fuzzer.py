@@ -48,6 +48,11 @@ def report_of(server):
     return json.loads(attempt(server, "SWIM.FOLLOW", "JSON") or "{}")
 
 
+def ranges_of(slots):
+    slots = set(slots)
+    return zip(sorted(slot for slot in slots if slot - 1 not in slots), sorted(slot for slot in slots if slot + 1 not in slots))
+
+
 def shut_down(servers):
     """Valkey ignores the signal while it writes its first append-only file, so the signal is repeated."""
     for _ in range(STEP_LIMIT_S // SIGNAL_INTERVAL_S):
@@ -212,10 +217,27 @@ class Run:
         self.insist(lambda: self.take_over("FORCE"), "the standby takes over by force")
         self.serving, self.standby = self.standby, old
         if self.rng.random() < 0.3:
+            self.empty_a_shard()
+        if self.rng.random() < 0.3:
             self.lose_majority()
         for server in old:
             server.cont() if server.alive() else server.start()
         return written_before
+
+    def empty_a_shard(self):
+        """The shard that gets its slots has to fence their old owner afterwards."""
+        def slots_of(server):
+            return server.nodes()[server.id()].slots()
+
+        def move():
+            for first, last in ranges_of(slots_of(giver)):
+                attempt(giver, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", taker.id())
+            return not slots_of(giver)
+
+        owners = [server for server in self.serving if is_primary(server) and slots_of(server)]
+        if len(owners) > 1:
+            giver, taker = owners[:2]
+            self.insist(move, f"{giver} gives all its slots to {taker}")
 
     def lose_majority(self):
         """A primary of the promoted cluster goes on alone, and still has to fence the old cluster afterwards."""

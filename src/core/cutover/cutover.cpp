@@ -9,9 +9,11 @@ void Cutover::step() {
   recorder.publish_copy();
   if (following.was_ended()) fencing.end();
   if (following.source_servers().empty()) {
-    // The fence of a forced cutover is also kept up by a server that has joined later, without swim.follow.
-    const auto* record = source_record(services.local);
-    if (!following.was_ended() && record != nullptr && !record->unfenced.empty()) fencing.step();
+    // A server that has joined later, without swim.follow, also keeps up the fence. But under release 95ba3dd, which wrote no
+    // source record, removing that setting ended it.
+    const bool is_old_fence =
+        cutover_record(services.local) != nullptr && source_record(services.local) == nullptr;
+    if (!following.was_ended() && !is_old_fence) fencing.step();
     return;
   }
   if (following.is_newly_demoted()) {

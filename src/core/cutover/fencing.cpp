@@ -11,6 +11,18 @@ std::string warning_text(const ServerAddress& server, const std::string& refusal
          refusal + "\". Stop it, or let primaryuser log in there";
 }
 
+SlotsByShard arriving_slots(const LogView& log) {
+  SlotsByShard arriving;
+  for (const auto& [job, logged] : log.imports()) {
+    if (logged.value.stage == ImportStage::taking) arriving[logged.value.source] |= logged.value.slots;
+  }
+  for (const auto& range : stretches(log.slots().cuts())) {
+    const auto& entry = log.slots().at(range.first);
+    if (entry.state == SlotState::importing) add_range(arriving[entry.peer], range);
+  }
+  return arriving;
+}
+
 }  // namespace
 
 std::vector<ServerAddress> Fencing::unfenced_servers() const {
@@ -51,12 +63,27 @@ std::vector<std::string> Fencing::warnings() const {
   return warnings;
 }
 
+// The fence has to move with the slots, because the shard that gives them away may then be removed.
+void Fencing::adopt_with_slots() {
+  const std::pair log_state(log_.namespace_number(), log_.shown());
+  if (!local_.primary_here || s_.examined == log_state) return;
+  for (const auto& [shard, slots] : arriving_slots(log_)) {
+    const auto primary = view_.primary_of(shard);
+    if (auto batch = primary ? records_with_fence_of(local_, *primary, slots) : contract::Batch{};
+        !batch.empty())
+      return recorder_.write(std::move(batch));
+  }
+  s_.examined = log_state;
+}
+
 void Fencing::step() {
+  adopt_with_slots();
   const auto* record = cutover_record(local_);
   if (record == nullptr || !record->is_complete || !local_.primary_here) return s_.fence.reset();
   if (!machine_.is_idle() || !client_.is_due(s_.fence_probe, Fence::interval)) return;
   auto logged = source_record(local_) == nullptr ? std::nullopt : std::optional(*source_record(local_));
-  if (!s_.fence)
+  const auto unfenced = logged.value_or(SourceRecord{}).unfenced;
+  if (std::exchange(s_.unfenced, unfenced) != unfenced || !s_.fence)
     s_.fence.emplace(record->source.primary, unfenced_servers(), logged.value_or(SourceRecord{}).retired);
   if (const auto server = s_.fence->next_target()) {
     if (logged && logged->retired != s_.fence->retired()) {

@@ -19,6 +19,7 @@ class Fencing : Component {
 
  private:
   std::vector<ServerAddress> unfenced_servers() const;
+  void adopt_with_slots();
   void on_probe(const ServerAddress& server, const ServerResponse& response);
 
   SourceClient& client_;
@@ -27,7 +28,9 @@ class Fencing : Component {
   const ShardCutover& machine_;
   struct State {
     std::optional<Fence> fence;
+    std::vector<ServerAddress> unfenced;  // as the log had them when the fence was built
     Requester fence_probe;
+    std::optional<std::pair<std::uint64_t, contract::Revision>> examined;  // the state of the log
   } s_;
 };
 

@@ -19,7 +19,7 @@ Reply reply_of(const Coordinator::Outcome& outcome) {
 }
 
 Reply reply_after_cutover(const LocalNode& local) {
-  if (local.settings.policy().can_be_demoted && unserved_slots(local).all())
+  if (has_lost_its_slots(local))
     return Reply::error("ERR this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE");
   return local.leased() ? Reply::ok()
                         : Reply::error("ERR the shard of this server has no majority: see SWIM.STATUS");
@@ -118,8 +118,7 @@ void FollowCommand::demote_command(const Invocation& call) {
   constexpr std::size_t most_servers = 1'000;
   constexpr const char* has_slots =
       "ERR this cluster still has slots. Run SWIM.FOLLOW TAKEOVER in the other one first; if that was "
-      "forced, wait until it has "
-      "reached and fenced this one";
+      "forced, wait until it has reached and fenced this one, and remove lost servers with CLUSTER FORGET";
   std::string list;
   for (std::size_t i = 2; i < call.arguments.size(); ++i) list += call.arguments[i] + ",";
   const auto servers = parse_addresses(list).value_or(std::vector<ServerAddress>{});

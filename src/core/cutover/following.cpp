@@ -129,6 +129,14 @@ SlotSet unserved_slots(const LocalNode& local) {
   return slots;
 }
 
+// Gossip lists deleted slots for some more seconds. The log of this shard shows at once that it has none.
+bool has_lost_its_slots(const LocalNode& local) {
+  const SlotSet unserved = unserved_slots(local);
+  const bool is_emptied =
+      local.leased() && !local.log.slots().owns_any() && (unserved | local.slots_of(local.shard())).any();
+  return local.settings.policy().can_be_demoted && (unserved.all() || is_emptied);
+}
+
 // A demoted server that has restarted withdraws the slots in its saved gossip once it leads its shard again.
 bool Following::may_list_former_slots() const {
   constexpr Duration time_to_withdraw = seconds(10);

@@ -90,6 +90,7 @@ class Following : Component {
   } s_;
 };
 
-SlotSet unserved_slots(const LocalNode& local);  // They have no owner in this cluster.
+SlotSet unserved_slots(const LocalNode& local);   // They have no owner in this cluster.
+bool has_lost_its_slots(const LocalNode& local);  // Another cluster may have taken over from this one.
 
 }  // namespace vswim::core::cutover

@@ -124,7 +124,7 @@ Readiness Assessor::assess(const Reports& reports) const {
     if (result.is_complete && report.reached != Stage::complete) continue;
     for (const auto& note : report.notes) result.notes.push_back(member_address(local_, node) + ": " + note);
   }
-  if (result.is_complete && settings_.policy().can_be_demoted && unserved_slots(local_).all()) {
+  if (result.is_complete && has_lost_its_slots(local_)) {
     result.is_complete = false;
     result.missing.emplace_back("this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE");
   }

@@ -2,6 +2,7 @@
 
 #include "base/assert.hpp"
 #include "core/formation/places.hpp"
+#include "core/node/source_records.hpp"
 #include "core/placement/picture.hpp"
 
 namespace vswim::core {
@@ -19,6 +20,12 @@ std::vector<ShardId> dealt_shards(const LocalNode& local) {
   const auto* text = granted == nullptr ? nullptr : local.view.global().value(dealt_key(granted->dealer));
   const auto told = text == nullptr ? std::nullopt : parse_formation(*text);
   return told && holds<Dealt>(*told) ? std::get<Dealt>(*told).shards : std::vector<ShardId>{};
+}
+
+// A server that has followed a source itself is free only because a user has ended that.
+bool has_joined_standby(const LocalNode& local) {
+  const auto follows = [&](const auto& member) { return cutover::keeps_copy_of_source(local, member.first); };
+  return cutover::source_record(local) == nullptr && std::ranges::any_of(local.view.members(), follows);
 }
 
 }  // namespace
@@ -61,6 +68,12 @@ void Dealing::deal(std::vector<PlacedServer> servers) {
 void Dealing::try_to_deal() {
   constexpr Duration turn = seconds(2);               // of each server that goes before this one
   constexpr Duration straggler_timeout = seconds(3);  // The primaries are better spread over all servers.
+  if (has_joined_standby(local_)) {
+    s_.quorum_since.reset();
+    return s_.standby_warning(out_, NoteLevel::warning,
+                              "this cluster is a standby, so this server takes no slots. To give it a copy, "
+                              "restart it with swim.follow, or repeat SWIM.FOLLOW DEMOTE");
+  }
   const auto servers = healthy_servers(local_);
   const auto founders = policy_.founders(servers, needed());
   if (servers.size() < needed() || founders.empty()) return s_.quorum_since.reset();

@@ -44,7 +44,7 @@ class Dealing : Component {
     Ticket write;
     std::optional<Instant> quorum_since;  // As many servers are here as have to agree.
     std::optional<Campaign> campaign;
-    NoteOnce settings_warning;
+    NoteOnce settings_warning, standby_warning;
   } s_;
 };
 

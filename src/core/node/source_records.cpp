@@ -6,9 +6,15 @@ namespace vswim::core::cutover {
 
 namespace {
 
+std::string key_of(const NodeId& node) { return "node:" + node.hex() + ":source"; }
+
+std::string_view published_text(const LocalNode& local, const NodeId& node) {
+  const auto* copy = local.view.global().value(key_of(node));
+  return copy == nullptr ? std::string_view{} : *copy;
+}
+
 SourceRecord saved_record(const LocalNode& local) {
-  const auto* copy = local.view.global().value(record_copy_key(local));
-  return copy == nullptr ? SourceRecord{} : parse_source_record(*copy);
+  return parse_source_record(published_text(local, local.self()));
 }
 
 }  // namespace
@@ -30,7 +36,7 @@ std::uint64_t generation(const LocalNode& local) {
   return local.log.source() ? local.log.source()->value.generation : 0;
 }
 
-std::string record_copy_key(const LocalNode& local) { return "node:" + local.self().hex() + ":source"; }
+std::string record_copy_key(const LocalNode& local) { return key_of(local.self()); }
 
 // Every member gets this text, so long lists are cut. The fence finds further servers by itself.
 std::optional<std::string> copy_of_records(const LocalNode& local) {
@@ -55,6 +61,37 @@ std::optional<FollowedShard> published_source(const LocalNode& local) {
 bool was_demoted(const LocalNode& local) {
   const auto record = saved_record(local);
   return !record.servers.empty() && !record.has_served && !local.log.slots().owns_any();
+}
+
+bool keeps_copy_of_source(const LocalNode& local, const NodeId& node) {
+  const auto record = parse_source_record(published_text(local, node));
+  return !record.has_served && (record.followed || !record.servers.empty());
+}
+
+contract::Batch records_with_fence_of(const LocalNode& local, const NodeId& node, const SlotSet& slots) {
+  const auto text = published_text(local, node);
+  const auto old_primary = parse_address(field_of(text, "fence"));
+  if (!old_primary || open_cutover(local) != nullptr) return {};
+  const SourceRecord theirs = parse_source_record(text);
+  const auto* own_fence = cutover_record(local);
+  const SourceRecord logged = source_record(local) == nullptr ? SourceRecord{} : *source_record(local);
+  SourceRecord wanted = logged;
+  const auto add = [&](const ServerAddress& server) {
+    const auto lists = [&](const auto& servers) { return std::ranges::count(servers, server) > 0; };
+    if (!lists(theirs.retired) && !lists(wanted.retired) && !lists(wanted.unfenced))
+      wanted.unfenced.push_back(server);
+  };
+  std::ranges::for_each(theirs.unfenced, add);
+  if (own_fence != nullptr && own_fence->source.primary != *old_primary) add(*old_primary);
+  if (own_fence != nullptr && wanted == logged) return {};
+  if (own_fence == nullptr) wanted.retired = theirs.retired;
+  wanted.has_served = true;
+  wanted.generation = std::max(wanted.generation, theirs.generation);
+  contract::Batch batch{local.log_write(SourceRecord::key, record_text(wanted))};
+  if (own_fence == nullptr)
+    batch.push_back(
+        local.log_write(CutoverRecord::key, record_text(CutoverRecord{{*old_primary, slots}, true})));
+  return batch;
 }
 
 contract::Batch inherited_records(const LocalNode& local, const SlotSet& slots) {

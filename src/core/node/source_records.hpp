@@ -17,5 +17,9 @@ std::optional<std::string> copy_of_records(const LocalNode& local);
 std::optional<FollowedShard> published_source(const LocalNode& local);
 bool was_demoted(const LocalNode& local);
 contract::Batch inherited_records(const LocalNode& local, const SlotSet& slots);
+// These read the copy of any member.
+bool keeps_copy_of_source(const LocalNode& local, const NodeId& node);
+// Returns the writes that add the fence of that member to this shard's, which gets these slots from it. There may be none.
+contract::Batch records_with_fence_of(const LocalNode& local, const NodeId& node, const SlotSet& slots);
 
 }  // namespace vswim::core::cutover

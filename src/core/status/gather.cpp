@@ -8,6 +8,7 @@
 #include "core/formation/places.hpp"
 #include "core/node/peers.hpp"
 #include "core/node/slot_batch.hpp"
+#include "core/node/source_records.hpp"
 #include "core/routing/endpoints.hpp"
 #include "core/status/lost_successor.hpp"
 #include "core/status/module_warnings.hpp"
@@ -206,7 +207,7 @@ bool reports_being_primary(const Node& node) {
 // A set, or a cluster that forms itself, uses a server only if that has no keys of its own.
 bool is_left_out(const Components& c, const Cluster& cluster, const Shard& shard, const Node& node) {
   if (shard.slots.any() || shard.successor || !node.facts || node.facts->keys == 0 ||
-      !c.local.settings.follow.empty())
+      !c.local.settings.follow.empty() || cutover::keeps_copy_of_source(c.local, node.id))
     return false;
   // A server that is taking over has its keys before it has its slots.
   if (c.local.lineage.founding(shard.id) != nullptr || intent_of(c.local, node.id)) return false;

@@ -48,6 +48,9 @@ bool keeps_keys(const Shard& shard) {
   return primary != nullptr && primary->facts && primary->facts->keeps.any();
 }
 
+// After a takeover, other shards may still list their slots for some seconds, or for as long as they are down.
+bool keeps_only_keys(const Shard& shard) { return shard.slots.none() && keeps_keys(shard); }
+
 // Where their keys are; the others to the shard that has least.
 std::string way_to_assign(const Cluster& cluster) {
   if (cluster.policy.has_one_shard) {
@@ -103,8 +106,8 @@ std::string remedy_of_unowned(const Cluster& cluster) {
   if (is_alone_with_keys && (cluster.forms_with > 0 || !cluster.set_waits.empty()))
     return "if the other servers have forgotten this one, start it with an empty folder; otherwise: " +
            way_to_assign(cluster);
-  const bool may_be_replaced = cluster.policy.can_be_demoted && cluster.unowned().all() &&
-                               std::ranges::any_of(cluster.shards, keeps_keys);
+  const bool may_be_replaced =
+      cluster.policy.can_be_demoted && std::ranges::any_of(cluster.shards, keeps_only_keys);
   return (may_be_replaced ? "if a standby has taken over, assign no slots here, and make this cluster follow "
                             "it with SWIM.FOLLOW DEMOTE. Otherwise "
                           : "") +
