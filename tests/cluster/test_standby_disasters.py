@@ -41,6 +41,16 @@ def primary_with_replicas(cluster):
     return wait_until(find, "all other servers replicate from one", 60)
 
 
+def fail_over_to_new_server(primary):
+    """That server has no swim.follow."""
+    (added,) = Cluster(1).start()
+    added.call("CLUSTER", "MEET", *primary.address)
+    wait_until(lambda: added.call("CLUSTER", "REPLICATE", primary.id()), "it knows the primary")
+    wait_until(lambda: follows(added, primary), "it has the data")
+    wait_until(lambda: added.role() == "master" or not added.call("CLUSTER", "FAILOVER"), "it is the primary", every_s=1)
+    return added
+
+
 def wait_until_fenced(source):
     wait_until(lambda: source[0].cluster_info()["cluster_slots_assigned"] == "0", "the old cluster has lost its slots", 60)
 
@@ -182,11 +192,7 @@ def test_a_server_without_swim_follow_keeps_up_the_fence():
     (primary,) = standby = standby_of(source, 1)
     shut_down(source[0])
     promote_by_force(standby)
-    (added,) = Cluster(1).start()
-    added.call("CLUSTER", "MEET", *primary.address)
-    wait_until(lambda: added.call("CLUSTER", "REPLICATE", primary.id()), "it knows the primary")
-    wait_until(lambda: follows(added, primary), "it has the data")
-    wait_until(lambda: added.role() == "master" or not added.call("CLUSTER", "FAILOVER"), "it is the primary", every_s=1)
+    fail_over_to_new_server(primary)
     wait_until_fenced(source.start())
 
 

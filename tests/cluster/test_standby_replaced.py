@@ -11,7 +11,7 @@ from resp import SLOTS
 from test_follow import ON_DISK, command_takeover, follows
 from test_newest_copy import shut_down
 from test_standby import KEYS, demote, promote_by_force, source_cluster, standby_of, wait_until_in_step, writable_halves
-from test_standby_disasters import filled_native_source, wait_until_fenced
+from test_standby_disasters import fail_over_to_new_server, filled_native_source, wait_until_fenced
 
 pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
 
@@ -38,14 +38,19 @@ def restart_and_expect_fence(native, fencer):
     wait_until(lambda: warning in fencer.log(), f"{fencer} fences {native}", 60)
 
 
-def self_formed_cluster(shards, replicas):
+def demoted_cluster(shards, replicas):
+    """Returns a cluster that has formed itself, and the one that has replaced it."""
     cluster = Cluster(shards * (1 + replicas), config=ON_DISK | {"swim.shards": shards, "swim.replicas": replicas})
     for server in cluster:
         server.config["swim.seeds"] = ",".join(f"{HOST}:{one.port}" for one in cluster)
     cluster.start().wait_ok()
     wait_until(lambda: sum(server.role() == "master" for server in cluster) == shards, "every server has its place", 60)
     load_keys(cluster.addresses, KEYS)
-    return cluster
+    promoted = standby_of(cluster, shards)
+    equal(command_takeover(promoted[0]), "OK", "the takeover")
+    demote(cluster, promoted)
+    wait_until_in_step(cluster)
+    return cluster, promoted
 
 
 def test_the_fence_moves_to_a_new_shard_with_the_slots():
@@ -74,20 +79,11 @@ def test_a_server_without_swim_follow_fences_a_native_source_after_a_planned_pro
     source = saved_native_source(1)
     (primary,) = standby_of(source, 1)
     equal(command_takeover(primary), "OK", "the takeover")
-    (added,) = Cluster(1).start()
-    added.call("CLUSTER", "MEET", *primary.address)
-    wait_until(lambda: added.call("CLUSTER", "REPLICATE", primary.id()), "it knows the primary")
-    wait_until(lambda: follows(added, primary), "it has the data")
-    wait_until(lambda: added.role() == "master" or not added.call("CLUSTER", "FAILOVER"), "it is the primary", every_s=1)
-    restart_and_expect_fence(source[0], added)
+    restart_and_expect_fence(source[0], fail_over_to_new_server(primary))
 
 
 def test_emptied_servers_of_a_demoted_cluster_take_no_slots():
-    old = self_formed_cluster(1, 2)
-    promoted = standby_of(old, 1)
-    equal(command_takeover(promoted[0]), "OK", "the takeover")
-    demote(old, promoted)
-    wait_until_in_step(old)
+    old, promoted = demoted_cluster(1, 2)
     follower = next(server for server in old if follows(server, promoted[0]))
     emptied = [server for server in old if server is not follower]
     for server in emptied:
@@ -105,11 +101,7 @@ def test_emptied_servers_of_a_demoted_cluster_take_no_slots():
 
 
 def test_the_status_of_a_demoted_cluster_does_not_advise_to_empty_its_followers():
-    old = self_formed_cluster(2, 0)
-    promoted = standby_of(old, 2)
-    equal(command_takeover(promoted[0]), "OK", "the takeover")
-    demote(old, promoted)
-    wait_until_in_step(old)
+    old, _ = demoted_cluster(2, 0)
     status = " ".join(old[0].call("SWIM.STATUS"))
     check("empty folder" not in status, status)
 

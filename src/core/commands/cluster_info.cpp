@@ -100,6 +100,7 @@ std::string cluster_info(const Components& c, Instant now) {
     add("swim_follows", followed);
   if (const auto generation = cutover::generation(c.local); generation != 0)
     number("swim_takeover_generation", generation);
+  if (c.cutover.following.has_given_up_slots()) number("swim_gave_up_slots", 1);
   if (c.cutover.following.is_follower())
     add("swim_follow_lag_ms", std::to_string(c.cutover.following.lag(now).value_or(milliseconds(-1)).ms()));
   if (!c.local.settings.region.empty()) {

@@ -242,6 +242,10 @@ bool Following::is_settled_without_slots() const {
   return is_follower() && leads_shard() && !log_.slots().owns_any();
 }
 
+bool Following::has_given_up_slots() const {
+  return is_settled_without_slots() && source_record(local_) != nullptr && source_record(local_)->has_served;
+}
+
 bool Following::awaits_slots() const { return !source_servers().empty() && !s_.is_complete; }
 
 bool Following::is_starting() const {

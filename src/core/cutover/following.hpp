@@ -58,6 +58,7 @@ class Following : Component {
     return machine_.has_final_copy();
   }                                       // It may be promoted, but must not serve yet.
   bool is_settled_without_slots() const;  // It is a follower, and may withdraw slots that gossip still lists.
+  bool has_given_up_slots() const;        // The same, and its shard has served since its last takeover.
   bool may_list_former_slots() const;
   bool is_starting()
       const;  // It knows neither the source nor its own place yet, so it has no slot map for clients.

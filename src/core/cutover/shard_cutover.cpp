@@ -8,6 +8,7 @@
 #include "base/overloaded.hpp"
 #include "core/cutover/reservation.hpp"
 #include "core/cutover/write_block.hpp"
+#include "core/protocol/info.hpp"
 #include "core/protocol/reply.hpp"
 
 namespace vswim::core::cutover {
@@ -21,7 +22,8 @@ constexpr Duration coordinator_timeout = seconds(5);
 constexpr Duration offset_interval = milliseconds(1), inspection_interval = milliseconds(300);
 
 const std::vector<std::string> read_info = {"INFO", "replication", "swim"}, read_nodes = {"CLUSTER", "NODES"};
-const std::vector<std::string> read_info_and_keys = {"INFO", "replication", "swim", "keyspace"};
+const ServerCommands inspection = {
+    read_nodes, {"INFO", "replication", "swim", "keyspace"}, {"CLUSTER", "INFO"}};
 // These fail in any case. The error shows whether the command would be allowed.
 const std::vector<std::string> try_deletion = {"CLUSTER", "DELSLOTSRANGE", "1", "0"},
                                try_config_set = {"CONFIG", "SET", "min-replicas-to-write", "-1"};
@@ -38,9 +40,9 @@ std::string_view error_of_pause(const std::vector<Reply>& replies) {
   return is_forbidden ? tried : "";
 }
 
-// The argument holds the replies to read_nodes and read_info_and_keys.
+// The argument holds the replies to `inspection`.
 std::optional<source::ServerState> state_in(const ServerResponse& response) {
-  if (!response.is_complete(2)) return std::nullopt;
+  if (!response.is_complete(inspection.size())) return std::nullopt;
   return source::parse_server_state(response.replies[1], response.replies[0]);
 }
 
@@ -127,7 +129,7 @@ std::optional<bool> ShardCutover::write(Write what, Output& out) {
 void ShardCutover::begin(const FollowedShard& source) {
   record_ = {source};
   copy_ = Copy::follows;
-  source_was_taken_ = false;
+  source_was_taken_ = has_ended_in_pause_ = false;
   source_peers_.clear();
   error_.clear();
 }
@@ -275,7 +277,8 @@ ShardCutover::Next ShardCutover::advance(const Blocking& phase, const Input& in,
   const auto position =
       response->is_complete(2) ? source::primary_position(reply_text(response->replies[1])) : std::nullopt;
   if (!position) return Inspecting{in.now, phase.pause};
-  return Draining{phase.block, *position, in.now + longest_client_wait};
+  return Draining{phase.block, *position, in.now + longest_client_wait,
+                  phase.block.by_deleting_slots ? phase.pause : std::nullopt};
 }
 
 ShardCutover::Next ShardCutover::advance(const Draining& phase, const Input& in, Output& out) {
@@ -283,7 +286,7 @@ ShardCutover::Next ShardCutover::advance(const Draining& phase, const Input& in,
     return claim(phase.block, Copy::complete);
   if (in.now < phase.deadline) return wait_for_offset(in.now, out);
   if (order_.forced_slots && !in.is_linked) return claim(phase.block, Copy::incomplete);
-  return Inspecting{in.now};  // The source primary may have died since.
+  return Inspecting{in.now, phase.pause};  // The source primary may have died since.
 }
 
 ShardCutover::Phase ShardCutover::claim(const std::optional<WriteBlock>& block, Copy copy) {
@@ -334,7 +337,7 @@ ShardCutover::Next ShardCutover::advance(const Recording&, const Input&, Output&
 
 ShardCutover::Next ShardCutover::advance(const Inspecting& phase, const Input& in, Output& out) {
   if (in.now < phase.not_before) return wait_until(phase.not_before, out);
-  const auto response = call({read_nodes, read_info_and_keys}, out);
+  const auto response = call(inspection, out);
   if (!response) return std::nullopt;
   const auto state = state_in(*response);
   if (state) note_peers(*state);
@@ -353,6 +356,7 @@ ShardCutover::Next ShardCutover::after_inspection(const source::ServerState& sta
   // The log gets the slots before the source is closed only if that is native. So it has been restarted with the module since.
   if (in.log_has_slots && state.runs_module) return claim_without_source();
   if (!state.knows_own_slots && VSWIM_UNIT_RULE(cutover_distrusts_gossip)) return std::nullopt;
+  has_ended_in_pause_ = false;  // It serves again.
   const auto& slots = record_.source.slots;
   const bool may_write = (state.slots & slots).any() && VSWIM_UNIT_RULE(cutover_inspects);
   if (!in.log_has_slots && (may_write || (state.slots_of_others & ~state.slots & slots).any()))
@@ -375,28 +379,35 @@ ShardCutover::Phase ShardCutover::after_silence(const Inspecting& phase, const S
   if (is_dead && was_paused && copy_has(in.copy, pause->last_write) &&
       (!pause->source.runs_module || !VSWIM_UNIT_RULE(cutover_source_failover)))
     return claim(std::nullopt, Copy::complete);
+  // A former standby that restarts without slots is a follower again, and feeds no replica.
+  const auto state = state_in(response);
+  if (was_paused && copy_has(in.copy, pause->last_write))
+    has_ended_in_pause_ |=
+        is_dead || (state && (!state->position || state->position->history != pause->last_write.history));
+  if ((has_ended_in_pause_ || !VSWIM_UNIT_RULE(cutover_ended_in_pause)) && state &&
+      info_number(reply_text(response.replies.back()), "swim_gave_up_slots") == 1)
+    return claim(std::nullopt, Copy::complete);
   if (in.log_has_slots && response.refused) return claim_without_source();
   const std::string reason =
-      state_in(response)
-          ? "it does not serve, and its shard may still have the slots: wait until that shard has a primary"
-          : "it does not answer, and may still have its slots: start it again";
+      state ? "it does not serve, and its shard may still have the slots: wait until that shard has a primary"
+            : "it does not answer, and may still have its slots: start it again";
   const bool may_have_successor = !source_peers_.empty() && VSWIM_UNIT_RULE(cutover_finds_successor);
   return fail_unless_forced(
       reason + ", or SWIM.FOLLOW TAKEOVER FORCE goes on without it",
-      may_have_successor ? Phase{Searching{}} : Inspecting{in.now + inspection_interval, pause});
+      may_have_successor ? Phase{Searching{pause}} : Inspecting{in.now + inspection_interval, pause});
 }
 
 // A successor that has the slots shows in the topology of the source, but one that has none does not.
 ShardCutover::Next ShardCutover::advance(const Searching& phase, const Input& in, Output& out) {
-  if (phase.index == source_peers_.size()) return Inspecting{in.now + inspection_interval};
-  const auto response = call(source_peers_[phase.index], {read_nodes, read_info_and_keys}, out);
+  if (phase.index == source_peers_.size()) return Inspecting{in.now + inspection_interval, phase.pause};
+  const auto response = call(source_peers_[phase.index], inspection, out);
   if (!response) return std::nullopt;
   const auto state = state_in(*response);
   if (!state || !state->runs_module || !state->knows_own_slots || state->slots.any())
-    return Searching{phase.index + 1};
+    return Searching{phase.pause, phase.index + 1};
   source::Shard successor;  // The server may also be the primary of another shard by now.
   source::add_primary_info(successor, reply_text(response->replies[1]));
-  if (!successor.continues(in.copy.history)) return Searching{phase.index + 1};
+  if (!successor.continues(in.copy.history)) return Searching{phase.pause, phase.index + 1};
   std::swap(record_.source.primary, source_peers_[phase.index]);
   error_.clear();
   return Redirecting{};

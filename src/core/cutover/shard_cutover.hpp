@@ -124,6 +124,7 @@ class ShardCutover {
     std::optional<Pause> pause{};  // during which this server had every write
   };
   struct Searching {
+    std::optional<Pause> pause;
     std::size_t index = 0;  // in `source_peers_`
   };
   struct Redirecting {};
@@ -131,6 +132,7 @@ class ShardCutover {
     WriteBlock block;
     DataVersion last_write;
     Instant deadline;
+    std::optional<Pause> pause{};  // during which the slots were deleted
   };
   struct Claiming {
     std::optional<WriteBlock> block;  // There is none if the source primary does not answer.
@@ -192,7 +194,8 @@ class ShardCutover {
   Order order_;
   CutoverRecord record_;
   Copy copy_ = Copy::follows;
-  bool source_was_taken_ = false;  // Another standby has its slots, and may have taken writes since.
+  bool source_was_taken_ = false;    // Another standby has its slots, and may have taken writes since.
+  bool has_ended_in_pause_ = false;  // The source primary did so while this server had all of its writes.
   std::optional<FormerOwner> former_owner_;
   std::vector<ServerAddress> source_peers_;  // One of them may replace a source primary with the module.
   std::string error_;

@@ -32,6 +32,7 @@ struct Source {
   std::set<int> named_clients{};
   std::string host = "b", former_history{};
   bool has_old_primary = false;  // The server that it has replaced runs again, as its replica.
+  bool is_follower = false;      // It has swim.follow, and has restarted without slots.
 
   bool listens() const { return alive && !closed; }
   bool reads() const { return listens() && has_slots; }
@@ -73,6 +74,7 @@ struct Source {
       return Reply::bulk(
           std::string("r c:1@1 slave a 0 0 1 connected\na b:1@1 myself,master - 0 0 1 connected") +
           (has_slots ? " 0-1" : ""));
+    if (words[1] == "INFO") return Reply::bulk(is_follower ? "swim_gave_up_slots:1" : "");
     if (words[1] == "GETSLOTMIGRATIONS") return Reply{Reply::Array{}};
     if (words.back() == "0") return Reply::error("ERR 1 is greater than 0");
     return std::exchange(has_slots, false) ? Reply::ok() : Reply::error("ERR unassigned");
@@ -96,6 +98,7 @@ struct Source {
   Reply run(Instant now, const std::vector<std::string>& words, int client) {
     if (words[0] == "CLUSTER") return cluster(words);
     if (words[0] == "CONFIG") return config(words);
+    if (words[0] == "INFO" && is_follower) return Reply::bulk("role:slave\nswim_role:none");
     if (words[0] == "INFO")
       return Reply::bulk("role:master\nmaster_replid:" + data.history + "\nmaster_replid2:" + former_history +
                          "\nmaster_repl_offset:" + std::to_string(data.offset) +
@@ -164,11 +167,13 @@ class World {
     if (fault(1)) cutover_.abort();
     const bool waited_for = write_ == Write::nothing && (cutover_.is_idle() || !cutover_.error().empty());
     if (source_.host != "b" && waited_for && percent(30)) source_.has_old_primary = true;
+    if (source_.is_follower && waited_for && !cutover_.has_final_copy() && percent(50)) forced_ = true;
     if (source_.alive || answer_) return;
     if (waited_for && percent(20)) {
       forced_ = true;
     } else if ((waited_for || (!missed_ && !source_.barred(now_))) && percent(30)) {
       source_.restart();
+      source_.is_follower = !source_.has_slots && percent(50);
     }
   }
 
@@ -194,7 +199,8 @@ class World {
 
   void traffic() {
     const bool knows_primary = (record_ ? record_->source : shard()).primary.host == source_.host;
-    linked_ = knows_primary && source_.listens() && !cut_ && !cutover_.has_final_copy() && !serves();
+    linked_ = knows_primary && !source_.is_follower && source_.listens() && !cut_ &&
+              !cutover_.has_final_copy() && !serves();
     if (linked_ && !fault(30)) data_ = source_.data;
     if (source_.writes(now_)) {
       source_.data.offset += std::string_view("*2\r\n$4\r\nINCR\r\n$1\r\nk\r\n").size();
