@@ -1,5 +1,6 @@
 #include "core/turns.hpp"
 
+#include "core/node/peers.hpp"
 #include "core/services/deliver.hpp"
 
 namespace vswim::core {
@@ -73,6 +74,7 @@ void Turns::on(const contract::Completed& done) {
 void Turns::on(const contract::MembershipChanged& membership) {
   parts.events.on_membership(membership);
   parts.out.invalidate_routing(node.set_membership(membership));
+  if (auto moves = unrecorded_moves(node); !moves.empty()) parts.operations.save_gossip(std::move(moves));
 }
 
 void Turns::on(const contract::GossipUpdated& update) {

@@ -50,6 +50,39 @@ def test_a_member_at_the_address_of_another_does_not_replace_it():
     check_waits_for(holder, data, primary)
 
 
+def test_a_move_to_the_address_of_the_holder_is_remembered_across_a_restart():
+    data = DataSet(2, 1, config=CONFIG).start()
+    holder, (replica,), (arbiter,) = data.primary(), data.replicas(), data.arbiters
+    write(data, "SET", "key", "old")
+    replica.save()
+    write(data, "SET", "key", "confirmed")
+    holder.save()
+    crash(*data.all)
+    holder.port, arbiter.port = arbiter.port, holder.port
+    arbiter.start()
+    for _ in range(2):
+        replica.kill()
+        replica.start()
+        replica.runs_longer_than(10, "it could have taken over")
+        equal(attempt(replica, "SET", "key", "lost"), None, "the reply to a write")
+    holder.start()
+    wait_until(lambda: data.primary().call("GET", "key") == "confirmed", "the confirmed write is served", 60)
+
+
+def test_a_former_holder_with_the_newest_file_takes_over_from_a_primary_that_has_lost_its_disk():
+    data, primary, holder, other = saved_set()
+    write(data, "SET", "key", "confirmed")
+    holder.save()
+    holder.kill()
+    write(data, "SET", "unsaved", 1)
+    crash(primary, other)
+    shutil.rmtree(primary.folder)
+    primary.folder.mkdir()
+    for server in primary, other, holder:
+        server.start()
+    wait_until(lambda: holder.role() == "master" and holder.call("GET", "key") == "confirmed", "its data is served", 60)
+
+
 def test_a_server_counts_again_after_it_was_started_with_an_empty_folder_by_mistake():
     data, primary, holder, other = saved_set(arbiters=2)
     holder.kill()

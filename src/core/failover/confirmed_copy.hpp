@@ -21,9 +21,9 @@ class ConfirmedCopy : Component {
   std::set<NodeId> holders() const;
   bool awaits_holder() const;  // It may lack confirmed writes, and a node that has them may come back.
   bool is_left_out() const;    // The list has others, but not this node.
+  bool may_have_data(const NodeId& node) const;
 
  private:
-  bool may_have_data(const NodeId& node) const;
   std::set<NodeId> listed_holders() const;
   bool list_protects_nothing() const;
 

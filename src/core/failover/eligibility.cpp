@@ -120,9 +120,12 @@ bool Eligibility::has_usable_file() const {
   return why_not_stand_here(local_, engine_, copy_.grade() == CopyGrade::file && !was_away(local_)).empty();
 }
 
-// After a restart of the primary, the election decides whether a node that is left out may go ahead.
+// After a restart of the primary, the election decides whether a node that is left out may go ahead. It also does if the primary has
+// lost its disk, because the listed replicas then wait for a former holder that has more than they have.
 bool Eligibility::lacks_confirmed() const {
-  return confirmed_.awaits_holder() || (confirmed_.is_left_out() && !is_challenging());
+  const bool may_be_awaited = log_.former_holders().contains(local_.self()) && log_.primaryship() &&
+                              !confirmed_.may_have_data(log_.primaryship()->node);
+  return confirmed_.awaits_holder() || (confirmed_.is_left_out() && !is_challenging() && !may_be_awaited);
 }
 
 std::string Eligibility::why_not_replace_restarted(bool has_copy) const {

@@ -10,7 +10,9 @@ LocalNode::LocalNode(Settings initial, const SlotKeyCounts& key_counts, Instant 
 LocalNode::~LocalNode() = default;
 bool LocalNode::set_membership(const contract::MembershipChanged& membership) {
   for (const auto& member : membership.members) {
-    if (const auto* known = view.member(member.id); known != nullptr && known->address != member.address)
+    if (const auto* known = view.member(member.id);
+        known != nullptr && known->address != member.address &&
+        std::ranges::count(membership.members, member.address, &contract::Member::address) > 1)
       moved.insert(member.id);
   }
   const bool has_changed = view.set_membership(membership);

@@ -70,7 +70,7 @@ struct LocalNode {
   Lineage lineage;
   RoutingTable table;
   std::map<NodeId, Instant> linked_since;  // other members that are not FAIL
-  std::set<NodeId> moved;                  // members that this process has known at another address
+  std::set<NodeId> moved;  // members that this process has seen moving to the address of another one
   bool copy_left = false;  // It has left a shard as a replica, so CLUSTER RESET drops its keys.
 
   EngineState engine;  // Role writes these three.

@@ -8,16 +8,22 @@ namespace vswim::core {
 
 namespace {
 
-// They have the same name and port or, where names are not announced, the same address. A server that has come from another address has
-// only been given a free one, as containers are.
+std::string moved_key(const NodeId& node) { return "node:" + node.hex() + ":moved"; }
+
+bool has_moved(const LocalNode& local, const NodeId& node) {
+  return local.moved.contains(node) || local.view.global().value(moved_key(node)) != nullptr;
+}
+
+// They have the same name and port or, where names are not announced, the same address. But a server that has come from another
+// address has only been given a free one, as containers are.
 bool is_in_place_of(const LocalNode& local, const contract::Member& a, const contract::Member& b) {
   const auto *one = local.view.info(a.id), *other = local.view.info(b.id);
   if (one == nullptr || other == nullptr || one->hostname != other->hostname) return false;
   const bool same_client_address = !one->client_ipv4.empty() && one->client_ipv4 == other->client_ipv4 &&
                                    one->client_port == other->client_port &&
                                    one->client_tls_port == other->client_tls_port;
-  if (one->hostname.empty() && !same_client_address)
-    return a.address == b.address && !local.moved.contains(a.id);
+  if (one->hostname.empty() && a.address == b.address && has_moved(local, a.id)) return false;
+  if (one->hostname.empty() && !same_client_address) return a.address == b.address;
   return one->port == other->port && (one->port != 0 || one->tls_port == other->tls_port);
 }
 
@@ -89,6 +95,12 @@ std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Mem
   const auto linked = local.linked_since.find(*there);
   const auto since = linked == local.linked_since.end() ? local.started : linked->second;
   return gone.heard_at < since + rumour_delay ? there : std::nullopt;
+}
+
+contract::Batch unrecorded_moves(const LocalNode& local) {
+  contract::Batch batch;
+  for (const auto& node : local.moved) local.add_if_changed(batch, moved_key(node), "1");
+  return batch;
 }
 
 std::vector<NodeId> servers_of_ancestors(const LocalNode& local) {

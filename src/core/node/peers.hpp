@@ -19,6 +19,8 @@ std::pair<bool, std::uint32_t> preference_of(const LocalNode& local, const NodeI
 std::optional<NodeId> best_successor(const LocalNode& local, std::vector<NodeId> replicas, bool by_user);
 // Returns the server that runs in the place of one that has lost its disk.
 std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Member& gone);
+// Returns the gossip that keeps a server from passing for such a replacement after the restart of those that have seen it move.
+contract::Batch unrecorded_moves(const LocalNode& local);
 // Returns the servers that are still in a shard in whose place this node's shard was founded.
 std::vector<NodeId> servers_of_ancestors(const LocalNode& local);
 // The node has moved to a shard whose slots are unknown here. That shard may have replaced this one, and gossip has yet to say so.
