@@ -19,7 +19,8 @@ pytestmark = pytest.mark.module_only("a native cluster cannot follow another one
 def give_all_slots(giver, taker):
     wait_until(lambda: taker.id() in giver.nodes() and giver.id() in taker.nodes(), "they know each other")
     slots = giver.nodes()[giver.id()].slots()
-    wait_until(lambda: giver.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", min(slots), max(slots), "NODE", taker.id()), "the move")
+    command = ("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", min(slots), max(slots), "NODE", taker.id())
+    wait_until(lambda: giver.call(*command), "the move begins")
     wait_until(lambda: len(taker.nodes()[taker.id()].slots()) == SLOTS, "the slots have moved", 60)
 
 
