@@ -83,6 +83,24 @@ def test_a_former_holder_with_the_newest_file_takes_over_from_a_primary_that_has
     wait_until(lambda: holder.role() == "master" and holder.call("GET", "key") == "confirmed", "its data is served", 60)
 
 
+def test_an_older_replica_does_not_overwrite_a_newer_one_that_cannot_take_over():
+    data, primary, holder, other = saved_set(arbiters=2)
+    write(data, "SET", "key", "confirmed")
+    holder.save()
+    former_id = primary.call("SWIM.CLUSTER", "MYID")
+    crash(*data.servers)
+    shutil.rmtree(primary.folder)
+    primary.folder.mkdir()
+    for server in primary, other:
+        server.start()
+    other.runs_longer_than(8, "it has seen that the primary is replaced")
+    wait_until(lambda: data.arbiters[0].call("SWIM.CLUSTER", "FORGET", former_id), "the old id is forgotten")
+    holder.start()
+    holder.runs_longer_than(12, "the other replica could have taken over")
+    attempt(holder, "SWIM.CLUSTER", "FAILOVER", "FORCE")
+    wait_until(lambda: holder.role() == "master" and holder.call("GET", "key") == "confirmed", "its data is served", 60)
+
+
 def test_a_server_counts_again_after_it_was_started_with_an_empty_folder_by_mistake():
     data, primary, holder, other = saved_set(arbiters=2)
     holder.kill()

@@ -78,15 +78,15 @@ std::vector<Candidate> Election::rivals(Instant since) const {
 }
 
 // Whether a listed node may have kept running with the confirmed writes that this one may lack. If this node is not listed, a
-// listed one that has restarted also counts, unless it is known to have less. A former holder counts if it has more.
+// listed one that has restarted also counts, unless it is known to have less. Any holder counts if it has more.
 bool Election::another_has_confirmed(Instant since) const {
   if (!VSWIM_RULE(in_sync) || !log_.in_sync() || uses_.confirmed.is_in_memory()) return false;
   return std::ranges::any_of(uses_.confirmed.holders(), [&](const NodeId& node) {
     if (node == s_.deposed) return false;  // It has said that it has restarted.
     const auto* said = uses_.offsets.answer(node, since);
     if (said == nullptr) return true;
-    if (!log_.in_sync()->value.nodes.contains(node))
-      return supersedes(said->version, uses_.eligibility.version());
+    if (can_keep(local_, node) && supersedes(said->version, uses_.eligibility.version())) return true;
+    if (!log_.in_sync()->value.nodes.contains(node)) return false;
     if (supersedes(uses_.eligibility.version(), said->version)) return false;
     // Listed replicas that have all just got in sync must not wait for each other.
     if (said->synced) return !(copy_.is_current() && engine_.offset >= said->offset && is_listed(local_));

@@ -10,10 +10,12 @@ LocalNode::LocalNode(Settings initial, const SlotKeyCounts& key_counts, Instant 
 LocalNode::~LocalNode() = default;
 bool LocalNode::set_membership(const contract::MembershipChanged& membership) {
   for (const auto& member : membership.members) {
-    if (const auto* known = view.member(member.id);
-        known != nullptr && known->address != member.address &&
-        std::ranges::count(membership.members, member.address, &contract::Member::address) > 1)
-      moved.insert(member.id);
+    const auto* known = view.member(member.id);
+    if (known == nullptr || known->address == member.address) continue;
+    // The other member may return to that address too, and is no newer for it.
+    for (const auto& other : membership.members) {
+      if (other.id != member.id && other.address == member.address) moved.insert({member.id, other.id});
+    }
   }
   const bool has_changed = view.set_membership(membership);
   std::erase_if(moved, [&](const NodeId& id) { return view.member(id) == nullptr; });
