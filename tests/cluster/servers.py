@@ -186,6 +186,11 @@ class Server:
         self.kill_keeper()
         self.kill()
 
+    def wipe(self):
+        """Empties the folder of a server that has ended."""
+        shutil.rmtree(self.folder)
+        self.folder.mkdir()
+
     def terminate(self):
         self.signal(signal.SIGTERM)
 

@@ -24,6 +24,11 @@ def saved_set(arbiters=0):
     return data, data.primary(), *data.replicas()
 
 
+def save_confirmed_write(data, holder):
+    write(data, "SET", "key", "confirmed")
+    holder.save()
+
+
 def crash(*servers):
     for server in servers:
         server.stop()  # None of them may see the others die.
@@ -41,8 +46,7 @@ def check_waits_for(holder, data, primary):
 
 def test_a_member_at_the_address_of_another_does_not_replace_it():
     data, primary, holder, other = saved_set()
-    write(data, "SET", "key", "confirmed")
-    holder.save()
+    save_confirmed_write(data, holder)
     crash(*data.servers)
     holder.port, other.port = other.port, holder.port
     primary.start()
@@ -55,8 +59,7 @@ def test_a_move_to_the_address_of_the_holder_is_remembered_across_a_restart():
     holder, (replica,), (arbiter,) = data.primary(), data.replicas(), data.arbiters
     write(data, "SET", "key", "old")
     replica.save()
-    write(data, "SET", "key", "confirmed")
-    holder.save()
+    save_confirmed_write(data, holder)
     crash(*data.all)
     holder.port, arbiter.port = arbiter.port, holder.port
     arbiter.start()
@@ -71,13 +74,11 @@ def test_a_move_to_the_address_of_the_holder_is_remembered_across_a_restart():
 
 def test_a_former_holder_with_the_newest_file_takes_over_from_a_primary_that_has_lost_its_disk():
     data, primary, holder, other = saved_set()
-    write(data, "SET", "key", "confirmed")
-    holder.save()
+    save_confirmed_write(data, holder)
     holder.kill()
     write(data, "SET", "unsaved", 1)
     crash(primary, other)
-    shutil.rmtree(primary.folder)
-    primary.folder.mkdir()
+    primary.wipe()
     for server in primary, other, holder:
         server.start()
     wait_until(lambda: holder.role() == "master" and holder.call("GET", "key") == "confirmed", "its data is served", 60)
@@ -85,12 +86,10 @@ def test_a_former_holder_with_the_newest_file_takes_over_from_a_primary_that_has
 
 def test_an_older_replica_does_not_overwrite_a_newer_one_that_cannot_take_over():
     data, primary, holder, other = saved_set(arbiters=2)
-    write(data, "SET", "key", "confirmed")
-    holder.save()
+    save_confirmed_write(data, holder)
     former_id = primary.call("SWIM.CLUSTER", "MYID")
     crash(*data.servers)
-    shutil.rmtree(primary.folder)
-    primary.folder.mkdir()
+    primary.wipe()
     for server in primary, other:
         server.start()
     other.runs_longer_than(8, "it has seen that the primary is replaced")
@@ -127,8 +126,7 @@ def test_a_former_holder_that_returns_without_its_disk_is_not_awaited():
     lost.lose()
     write(data, "SET", "key", "new")
     crash(primary, other)
-    shutil.rmtree(lost.folder)
-    lost.folder.mkdir()
+    lost.wipe()
     data.start()
     wait_until(lambda: data.primary().call("SET", "key", "later"), "the set accepts writes", 60)
 

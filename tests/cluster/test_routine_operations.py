@@ -90,11 +90,6 @@ def test_the_shutdown_of_a_replica_does_not_cut_off_a_slow_command():
     equal([slow.read(), idle.call("GET", "key")], ["OK", "value"], "the replies")
 
 
-def empty_folder(server):
-    shutil.rmtree(server.folder)
-    server.folder.mkdir()
-
-
 @pytest.mark.parametrize("seeds", [3, 1])
 def test_a_set_without_disks_survives_rolling_restarts(seeds):
     data = DataSet(3, 0)
@@ -104,7 +99,7 @@ def test_a_set_without_disks_survives_rolling_restarts(seeds):
     for server in 2 * data.all:
         wait_verdict(data.primary(), "ok")
         shut_down(server)
-        empty_folder(server)
+        server.wipe()
         server.start()
         wait_until(lambda: server.call("GET", "key") == "value", f"{server} has the data", 60)
     still_serves(data.primary())
@@ -119,7 +114,7 @@ def test_a_set_whose_disks_are_all_lost_begins_anew():
         server.stop()
     for server in data.all:
         server.kill()
-        empty_folder(server)
+        server.wipe()
         server.start()
         server.call("CLUSTER", "MEET", arbiter.host, arbiter.port)
     wait_until(lambda: any(server.ask("SET", "key", "value") == "OK" for server in data.all), "the set serves", 90)
@@ -152,7 +147,7 @@ def test_a_server_that_is_replaced_under_its_announced_name_is_forgotten():
         server.config["replica-announce-ip"] = f"pod-{server.name}"
     primary, replaced = data.start().primary(), data.replicas()[0]
     shut_down(replaced)
-    empty_folder(replaced)
+    replaced.wipe()
     replaced.config["swim.bind"] = "127.0.0.2"
     data.start()
     wait_until(lambda: len(primary.call("SWIM.CLUSTER", "NODES").splitlines()) == 3, "the old one is forgotten", 90)

@@ -1,7 +1,5 @@
 #!/usr/bin/python3
 """A cluster that a standby has replaced does not serve again, whatever happens to either of them afterwards."""
-import shutil
-
 import pytest
 
 from expect import HOST
@@ -90,8 +88,7 @@ def test_emptied_servers_of_a_demoted_cluster_take_no_slots():
     for server in emptied:
         former_id = server.id()
         shut_down(server)
-        shutil.rmtree(server.folder)
-        server.folder.mkdir()
+        server.wipe()
         server.start()
         wait_until(lambda s=server: "this cluster is a standby" in s.log(), f"{server} knows where it is", 60)
         attempt(follower, "CLUSTER", "FORGET", former_id)
