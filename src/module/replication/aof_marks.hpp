@@ -45,6 +45,7 @@ class AofMarks {
 
   // Whether the append-only file has changed since the last mark. This writes a mark that waited for the server.
   bool look();
+  bool has_new_base() const { return end_.base != last_.place.base; }  // as of look()
   // The server writes a file that takes the place of this one, and appends to this one no more. Or it once did, and was killed.
   bool is_being_replaced() const;
   // Since CONFIG SET dir, a rewrite may have begun a file elsewhere, while the next start loads this one.

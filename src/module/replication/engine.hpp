@@ -100,6 +100,7 @@ class Engine {
   void judge_loaded(const ReplicationInfo& info);
   void record_new_name(const ReplicationInfo& info);
   void judge_loaded_aof();
+  void mark_rewrite_of_loaded_data();
   HistoryOrigin origin_of(const core::KnowHistory& known, const ReplicationInfo& info, bool first) const;
   core::DataVersion version_of(const UncountedData& data) const;
   bool has_aof() const;
