@@ -27,7 +27,7 @@ from harness import VERSION, end_servers, say, wait_until
 from history import now
 from judge import DONE, Finding, done
 from judge_clients import Crowd, Subject, Worker
-from lifecycle_addresses import addresses_of
+from lifecycle_addresses import AddressActions, addresses_of
 from lifecycle_backups import Backups
 from lifecycle_copies import Copies
 from lifecycle_freezes import FreezeActions
@@ -166,7 +166,7 @@ def is_formed(operator):
     return linked and (protected or len(operator.servers) < 3)
 
 
-class FullOperator(RegionActions, FreezeActions, Operator):
+class FullOperator(RegionActions, FreezeActions, AddressActions, Operator):
     """The operator with the actions that build on its basic ones."""
 
 

@@ -1,4 +1,4 @@
-"""The addresses that servers of the lifecycle fuzzer announce. All are on loopback, and all really lead to the server."""
+"""The addresses of the lifecycle fuzzer's servers. All are on loopback, and those that a server announces really lead to it."""
 import contextlib
 import itertools
 import select
@@ -59,6 +59,26 @@ class Announcements:
     def close(self):
         for forwarder in self.forwarders:
             forwarder.close()
+
+
+class AddressActions:
+    """A part of the operator."""
+
+    def swap_addresses(self, server):
+        """All servers lose power, and this one stays down. The next one in its region gets its address, as a container may."""
+        at = self.servers.index(server)
+        neighbours = self.servers[at + 1:] + self.servers[:at]
+        other = next((one for one in neighbours if one.config.get("swim.region") == server.config.get("swim.region")), None)
+        if other is None:
+            return
+
+        def fail(servers):
+            self.with_machine(servers)
+            server.port, other.port = other.port, server.port
+            self.copies.note_moved(server, other)
+            self.publish_addresses()
+
+        self.take_down(self.running(), fail, starting=neighbours)
 
 
 def addresses_of(server):

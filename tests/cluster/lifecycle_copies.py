@@ -69,6 +69,11 @@ class Copies:
         self.drained.pop(server, None)
         self.shards.pop(server, None)
 
+    def note_moved(self, *servers):
+        """Their former addresses now lead to other servers."""
+        for server in servers:
+            self.addresses.pop(server, None)
+
     def read_old_copy(self, server):
         """A replica hides a copy that is too old, and a hidden copy would excuse losses. So this lifts the bound for a moment."""
         self.unbounded_until[server.address], jobs = math.inf, None

@@ -59,6 +59,7 @@ SIDECAR_WITH_TARGET = {
 }  # fmt: skip
 SIDECAR_PLAIN = {"restart_sidecars": 2, "thaw_sidecars": 2}
 SCALING = {"swap_server": 4, "scale_down": 3, "drain_server": 1, "undrain_server": 1}  # These are added to some scripts.
+OCCASIONAL = ("freeze", "restart_in_freeze", "swap_addresses")  # These have a target, and rules of their own add them.
 REGIONS = {"e": "east", "w": "west"}
 REGION_SERVERS_MAX = 9  # Two shards with two servers in each region, and a spare one.
 REGION_WITH_TARGET = {"lose_region": 3, "kill_region": 2, "freeze_region": 1, "freeze_and_promote": 2}
@@ -122,7 +123,7 @@ class Script:
 
 
 def is_action(name, *arguments):
-    if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING | REGION_WITH_TARGET or name in ("freeze", "restart_in_freeze"):
+    if name in WITH_TARGET | SIDECAR_WITH_TARGET | SCALING | REGION_WITH_TARGET or name in OCCASIONAL:
         return len(arguments) == 2 and arguments[0] in TARGETS and arguments[1].isdigit()
     if name in WITH_NUMBER | REGION_WITH_NUMBER or name == "scale_up":
         return len(arguments) == 1 and arguments[0].isdigit()
@@ -183,7 +184,7 @@ def draw(seed):
     script = with_sidecars(Script(deployment, tuple(actions)), random.Random(f"sidecars {seed}"))
     script = with_scaling(script, random.Random(f"scaling {seed}"))
     script = with_freezes(with_regions(script, random.Random(f"regions {seed}")), random.Random(f"freezes {seed}"))
-    return with_growth(script, random.Random(f"growth {seed}"))
+    return with_swaps(with_growth(script, random.Random(f"growth {seed}")), random.Random(f"swaps {seed}"))
 
 
 def across_regions(deployment, rng):
@@ -220,6 +221,16 @@ def with_freezes(script, rng):
     if rng.random() < 0.25:
         actions.insert(rng.randint(0, len(actions)), ("restart_in_freeze", "primary", str(rng.randrange(SERVERS_MAX))))
     return Script(dataclasses.replace(script.deployment, max_age=max_age), tuple(actions))
+
+
+def with_swaps(script, rng):
+    """The wait is long enough for a shard to give up on the server that stays down."""
+    actions = list(script.actions)
+    for _ in range(rng.choice((0, 0, 0, 1, 2))):
+        at = rng.randint(0, len(actions))
+        swap = ("swap_addresses", rng.choice(TARGETS), str(rng.randrange(SERVERS_MAX)))
+        actions[at:at] = swap, ("wait", str(rng.randint(0, 12)))
+    return Script(script.deployment, tuple(actions))
 
 
 def with_scaling(script, rng):

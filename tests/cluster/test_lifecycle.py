@@ -35,6 +35,13 @@ PINNED = {
         wait 2
         power_cycle_of_running
         wait 15""",
+    "newer_dump_whose_address_is_reused": """
+        shards=0 replicas=2 files=dumps confirmed=yes
+        save primary 0
+        wait 1
+        save replica 0
+        swap_addresses replica 0
+        wait 10""",
     "old_dump_and_frozen_replica": """
         shards=0 replicas=1 arbiters=1 files=dumps confirmed=no
         save primary 0
