@@ -44,7 +44,8 @@ struct NodeConfig {
   std::int64_t shards = 0, replicas = 1;  // of a cluster that forms itself
   bool rebalance = false;
   bool drain = false;
-  bool confirms = false;  // its clients want to know that no failover loses their writes
+  bool confirms = false;                // its clients want to know that no failover loses their writes
+  bool has_stopped_confirming = false;  // They did so earlier, but no longer ask.
   bool needs_replica = false;
   Persistence persistence = Persistence::dump;
   bool slots = true;                  // If not, the server belongs to one data set.

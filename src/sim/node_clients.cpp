@@ -46,7 +46,8 @@ bool Node::run_write(Instant now, ClientWrite&& write) {
 void Node::finish_write(const ClientWrite& write) {
   const bool done = engine_->write(write.key, write.value);
   if (done) around_.oracle->on_acknowledged_write(config_.index, write.key, write.value);
-  if (done && config_.confirms) unconfirmed_.push_back({engine_->feed().offset, write.key, write.value});
+  if (done && config_.confirms && !config_.has_stopped_confirming)
+    unconfirmed_.push_back({engine_->feed().offset, write.key, write.value});
   if (write.routed) write.routed(done ? core::Decision::serve : core::Decision::clusterdown);
 }
 
@@ -117,6 +118,7 @@ void Node::confirm_writes(Instant now) {
     asked_at_ = world;
     engine_->ask_replicas();
   }
+  feed.wanted = !config_.has_stopped_confirming;
   feed.alone_counts = !config_.needs_replica;
   core_->on_feed(now, feed);
   drain_core(now);

@@ -7,7 +7,7 @@ import pytest
 from harness import check, equal, main, wait_until
 from lifecycle_operator import attempt
 from sets import DataSet
-from test_newest_copy import DUMPS, shut_down, write
+from test_newest_copy import APPEND_ONLY, DUMPS, shut_down, write
 
 pytestmark = pytest.mark.module_only("a native cluster has no confirmed writes")
 
@@ -39,7 +39,7 @@ def crash(*servers):
 def check_waits_for(holder, data, primary):
     wait_until(lambda: "restart: waiting for" in primary.log(), "the primary waits", 60)
     primary.runs_longer_than(int(primary.fields("INFO", "server")["uptime_in_seconds"]) + 3, "it could have resumed")
-    equal([attempt(server, "SET", "key", "lost") for server in data.running()], [None, None], "the replies to a write")
+    equal({attempt(server, "SET", "key", "lost") for server in data.running()}, {None}, "the replies to a write")
     holder.start()
     wait_until(lambda: data.primary().call("GET", "key") == "confirmed", "the confirmed write is served", 60)
 
@@ -144,6 +144,84 @@ def test_the_cost_of_a_takeover_names_a_stopped_replica_that_has_no_vote():
 
     text = wait_until(advice, "the status offers a takeover", 60)
     check("hold no data" not in text and f":{holder.port}" in text.partition("continues with")[2], text)
+
+
+def test_a_takeover_keeps_protecting_writes_that_wait_has_confirmed():
+    data = DataSet(3, 1, config=DUMPS | {"swim.keeper": "no"}).start()
+    lost, (founder, holder) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    founder.save()
+    lost.call("SET", "key", "confirmed")
+    wait_until(lambda: lost.call("WAIT", 2, 1000) == 2, "the write is confirmed")
+    crash(lost, holder, *data.arbiters)
+    wait_until(lambda: founder.fields("SWIM.CLUSTER", "INFO")["cluster_state"] == "fail", "the quorum is lost")
+    wait_until(lambda: founder.call("SWIM.CLUSTER", "FAILOVER", "TAKEOVER"), "the takeover is accepted")
+    wait_until(lambda: "creates a new shard" in founder.log() and founder.role() == "master", "it serves a new shard")
+    for server in holder, *data.arbiters:
+        server.start()
+    wait_until(lambda: founder.replication()["connected_slaves"] == "1", "it has a replica", 60)
+    data.wait_whole()
+    shut_down(holder)
+    crash(founder)
+    founder.start()
+    check_waits_for(holder, data, founder)
+
+
+@pytest.mark.parametrize("files", [APPEND_ONLY, {}], ids=["rewritten", "switched_on"])
+def test_an_append_only_file_that_a_waiting_replica_writes_keeps_its_version(files):
+    data = DataSet(2, 1, config=CONFIG).start()
+    primary, (holder,) = data.primary(), data.replicas()
+    holder.config |= files
+    holder.kill()
+    holder.start()
+    data.wait_whole()
+    write(data, "SET", "key", "old")
+    primary.save()
+    save_confirmed_write(data, holder)
+    holder.runs_longer_than(int(holder.fields("INFO", "server")["uptime_in_seconds"]) + 1, "it has recorded its exact offset")
+    crash(*data.all)
+    holder.start()
+    holder.config |= APPEND_ONLY
+    holder.call(*(["BGREWRITEAOF"] if files else ["CONFIG", "SET", "appendonly", "yes"]))
+    wait_until(lambda: holder.fields("INFO", "persistence")["aof_rewrite_in_progress"] == "0", "the file is written")
+    holder.kill()
+    data.start()
+    equal(data.primary().call("GET", "key"), "confirmed", "the value after the restart")
+
+
+@pytest.mark.parametrize("restarts", [True, False], ids=["restarted", "suspended"])
+def test_a_forgotten_holder_that_is_met_again_keeps_its_writes(restarts):
+    data = DataSet(2, 3, config=CONFIG).start()
+    primary, (holder,) = data.primary(), data.replicas()
+    write(data, "SET", "key", "old")
+    primary.save()
+    save_confirmed_write(data, holder)
+    holder_id = holder.call("SWIM.CLUSTER", "MYID")
+    holder.kill() if restarts else holder.stop()
+    crash(primary)
+    primary.start()
+    wait_until(lambda: "restart: waiting for" in primary.log(), "the primary waits", 60)
+    wait_until(lambda: primary.call("SWIM.CLUSTER", "FORGET", holder_id), "the holder is forgotten")
+    holder.start() if restarts else holder.cont()
+    wait_until(lambda: "has forgotten this node" in holder.log(), "the holder has learned that", 60)
+    wait_until(lambda: primary.call("SWIM.CLUSTER", "MEET", holder.host, holder.port), "the holder is added again")
+    wait_until(lambda: data.primary().call("GET", "key") == "confirmed", "the confirmed write is served", 60)
+
+
+def test_a_forgotten_server_that_had_lost_its_disk_is_not_awaited_after_a_restart():
+    data, primary, holder, other = saved_set(arbiters=2)
+    save_confirmed_write(data, holder)
+    former_id = primary.call("SWIM.CLUSTER", "MYID")
+    crash(*data.servers)
+    primary.wipe()
+    for server in primary, other:
+        server.start()
+    other.runs_longer_than(8, "it has seen that the primary is replaced")
+    wait_until(lambda: data.arbiters[0].call("SWIM.CLUSTER", "FORGET", former_id), "the old id is forgotten")
+    other.runs_longer_than(int(other.fields("INFO", "server")["uptime_in_seconds"]) + 2, "it has heard of that")
+    crash(*data.running())
+    data.start()
+    wait_until(lambda: data.primary().call("GET", "key") == "confirmed", "the confirmed write is served", 60)
 
 
 if __name__ == "__main__":

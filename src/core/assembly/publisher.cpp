@@ -44,6 +44,7 @@ std::map<std::string, std::string> Publisher::registers_without_slots() const {
   parts_.policy.describe(info);
   parts_.shared.describe(info);
   info.confirms = local_.primary_here && log_.in_sync();
+  info.awaits = parts_.changes.confirmed.removed_holders();
   info.lacks_room = local_.lacks_room();
   info.lacks_file = engine_.lacks_file;
   info.lacks_link = local_.lacks_link();

@@ -24,7 +24,7 @@ bool has_lost_its_disk(const LocalNode& local, const NodeId& node) {
   const auto other = member == nullptr ? std::nullopt : replacement_of(local, *member);
   if (!other || other == local.self())
     return false;  // This node cannot tell whether it was in that place before.
-  if (!local.view.is_peer(*other)) return local.slots_of(local.view.member(*other)->shard).none();
+  if (!local.view.is_peer(*other)) return is_without_slots(local, *other);
   const auto listed = others_listed(local);
   return !listed.contains(node) || !listed.contains(*other);
 }
@@ -64,14 +64,36 @@ contract::Batch list_batch(const LocalNode& local, const InSyncList& list) {
   return batch;
 }
 
-void ConfirmedCopy::step() {
-  constexpr Duration report_interval = milliseconds(20);
+void ConfirmedCopy::watch_disks() {
+  contract::Batch records;
   std::erase_if(s_.replaced, [&](const NodeId& node) {
-    return view_.member(node) != nullptr && view_.member(node)->health == contract::Health::ok;
+    const bool is_back = view_.member(node) != nullptr && view_.member(node)->health == contract::Health::ok;
+    if (is_back) local_.add_if_changed(records, lost_disk_key(local_.shard(), node), std::nullopt);
+    return is_back;
   });
   for (const auto& node : local_.shard_members()) {
-    if (log_.in_sync() && !view_.is_alive(node) && has_lost_its_disk(local_, node)) s_.replaced.insert(node);
+    if (log_.in_sync() && !view_.is_alive(node) && has_lost_its_disk(local_, node) &&
+        s_.replaced.insert(node).second)
+      local_.add_if_changed(records, lost_disk_key(local_.shard(), node), "1");
   }
+  if (!records.empty()) operations_.save_gossip(std::move(records));
+}
+
+// A holder that joins the cluster again looks like a member of this shard until it learns that the shard has removed it.
+void ConfirmedCopy::find_removed_holders() {
+  constexpr std::size_t most_published = 8;
+  std::vector<NodeId> removed;
+  for (const auto& node : local_.primary_here || is_complete() ? std::set<NodeId>{} : listed_holders()) {
+    const bool was_removed = !view_.is_peer(node) || std::ranges::count(s_.removed_holders, node) > 0;
+    if (was_removed && removed.size() < most_published) removed.push_back(node);
+  }
+  gossip_.invalidate(std::exchange(s_.removed_holders, removed) != removed);
+}
+
+void ConfirmedCopy::step() {
+  constexpr Duration report_interval = milliseconds(20);
+  watch_disks();
+  find_removed_holders();
   auto& catch_up = s_.catch_up;
   if (local_.primary_here || !engine_.is_linked() || !copy_.is_current()) {
     s_.has_caught_up = local_.primary_here || (s_.has_caught_up && !engine_.sync_in_progress);
@@ -88,9 +110,18 @@ void ConfirmedCopy::step() {
   if (clock_.every(report_interval, catch_up->next_report)) out_.want_report();
 }
 
-// A node that was forgotten may have it. A user who knows better uses FORCE.
+// A node that was forgotten may have it. A user who knows better uses FORCE. If that node joins the cluster again, it passes
+// through a shard of its own, which has no primary, on its way back to this one.
 bool ConfirmedCopy::may_have_data(const NodeId& node) const {
-  return (view_.member(node) == nullptr || !view_.has_left(node)) && !s_.replaced.contains(node);
+  if (s_.replaced.contains(node)) return false;
+  const auto* member = view_.member(node);
+  if (member == nullptr)
+    return view_.global().value(lost_disk_key(local_.shard(), node)) == nullptr ||
+           !VSWIM_RULE(in_sync_lost_disks);
+  if (!view_.has_left(node)) return true;
+  const auto* shard = view_.shard(member->shard);
+  return view_.is_alive(node) && (shard == nullptr || !shard->primary) &&
+         view_.members_of(member->shard).size() == 1;
 }
 
 bool ConfirmedCopy::is_in_memory() const { return is_listed(local_) && s_.has_caught_up; }

@@ -22,8 +22,12 @@ class ConfirmedCopy : Component {
   bool awaits_holder() const;  // It may lack confirmed writes, and a node that has them may come back.
   bool is_left_out() const;    // The list has others, but not this node.
   bool may_have_data(const NodeId& node) const;
+  // The holders that this node waits for although they have left the shard. Gossip asks them to return.
+  const std::vector<NodeId>& removed_holders() const { return s_.removed_holders; }
 
  private:
+  void watch_disks();
+  void find_removed_holders();
   std::set<NodeId> listed_holders() const;
   bool list_protects_nothing() const;
 
@@ -37,6 +41,7 @@ class ConfirmedCopy : Component {
     bool has_caught_up = false;
     std::optional<CatchUp> catch_up;
     std::set<NodeId> replaced;  // members that are lost with their disks
+    std::vector<NodeId> removed_holders;
   } s_;
 };
 

@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "core/failover/rival_takeovers.hpp"
+#include "core/node/peers.hpp"
 #include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 
@@ -64,7 +65,8 @@ void Founder::found(bool by_user, const std::optional<PromotionRequest>& promoti
                           next_attempt(local_, old),
                           by_user ? lowest_claim(local_, old, ordered_ms) : 0,
                           promotion ? promotion->superseded & ~being_imported & ~log_.leftover() : SlotSet{},
-                          promotion ? promotion->ceded : SlotsByShard{}};
+                          promotion ? promotion->ceded : SlotsByShard{},
+                          yielded != nullptr ? yielded->confirms : log_.in_sync().has_value()};
   has_founded_ = has_resumed_ = true;
   if (by_user)
     operations_.save_gossip({local_.gossip_write(intent_key(local_.self()), founding_text(founding))});
@@ -129,6 +131,26 @@ bool Founder::await_lost_successor() {
   return true;
 }
 
+// A forgotten node that joins the cluster again gets a shard of its own. If it became the primary there, its copy would no longer
+// count for its former shard.
+bool Founder::return_to_waiting_shard() {
+  const auto waits = [&](const NodeId& node) {
+    return view_.info(node) != nullptr && std::ranges::count(view_.info(node)->awaits, local_.self()) > 0;
+  };
+  const auto members = live_members(local_);
+  const auto waiting = std::ranges::find_if(members, waits);
+  if (waiting == members.end() || intent_of(local_, local_.self()) || !VSWIM_RULE(in_sync_holder_returns))
+    return false;
+  const ShardId former = view_.member(*waiting)->shard;
+  if (local_.engine.is_known() && !engine_.loading && copy_.owner() != former) return false;
+  if (uses_.relocation.is_ready()) {
+    out_.notice("this node returns to " + local_.name_of(former) + ", which waits for its data");
+    uses_.relocation.join(former);
+  }
+  uses_.restart.delay_proposals(Restart::retry_delay);
+  return true;
+}
+
 void Founder::name_first_primary() {
   if (local_.leased() && uses_.restart.may_propose())
     log_.primaryship() ? resume_after_restart() : repeat_missing_record();
@@ -145,6 +167,9 @@ void Founder::name_first_primary() {
       return uses_.restart.delay_proposals(Restart::retry_delay);
     inherited = first_slot_entries(local_, *founding);
     if (founding->is_enabled) inherited.push_back({std::string(enabled_key), "yes", std::nullopt});
+    // Otherwise nothing would protect the writes that WAIT has confirmed, until a client sends WAIT again.
+    if (founding->confirms && VSWIM_RULE(takeover_inherits_list))
+      inherited.push_back(local_.log_write(in_sync_key, in_sync_text({{local_.self()}, true})));
     std::ranges::move(cutover::inherited_records(local_, founding->slots), std::back_inserter(inherited));
     // After a restart this server may have less than when it was chosen, so it does not count as elected.
     if (!has_founded_ && VSWIM_RULE(takeover_restart)) {
@@ -152,7 +177,7 @@ void Founder::name_first_primary() {
           local_.self(), [](const auto&) {}, std::move(inherited));
       return uses_.restart.delay_proposals(Restart::retry_delay);
     }
-  } else if (await_lost_successor()) {
+  } else if (await_lost_successor() || return_to_waiting_shard()) {
     return;
   }
   uses_.restart.propose_self(std::move(inherited));

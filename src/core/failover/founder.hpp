@@ -38,6 +38,7 @@ class Founder : Component {
   void repeat_missing_record();
   void resume_after_restart();
   bool await_lost_successor();
+  bool return_to_waiting_shard();
   bool has_just_answered(const ShardId& shard);
 
   Uses uses_;

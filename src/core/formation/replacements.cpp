@@ -15,6 +15,15 @@ bool acts_for_cluster(const LocalNode& local) {
   return local.primary_here && local.owner_of(0) == local.shard();
 }
 
+// A shard without a quorum declares none of its members failed, so it cannot record the loss itself. A server with slots is no
+// evidence of a lost disk, because it may only have taken the address.
+void record_lost_disk(const LocalNode& local, Operations& operations, const NodeId& node) {
+  const auto& member = *local.view.member(node);
+  const auto other = replacement_of(local, member);
+  if (other && is_without_slots(local, *other) && !is_without_slots(local, node))
+    operations.save_gossip({local.gossip_write(lost_disk_key(member.shard, node), "1")});
+}
+
 }  // namespace
 
 bool Replacements::is_replaced(const NodeId& node, Duration delay) const {
@@ -59,6 +68,7 @@ void Replacements::forget_replaced() {
     if (reason.empty()) continue;
     since = now_;  // This delays the next attempt.
     out_.notice(local_.name_of(id) + reason + ": forgotten");
+    record_lost_disk(local_, operations_, id);
     operations_.move_node(contract::RemoveFromCluster{{}, id, false, false},
                           [this, node = id](const auto& done) {
                             if (succeeded(done)) gossip_.delete_register(key_text(NodeInfoKey{node}));

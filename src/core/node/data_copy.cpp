@@ -49,7 +49,9 @@ void DataCopy::on_shard(const ShardId& shard) {
   if (shard == shard_) return;
   if (belongs_to_shard()) before_move_ = version();
   shard_ = shard;
-  previous_ = before_sync_ = {};
+  previous_ = {};
+  // The node may return to its former shard with the copy that it had there.
+  before_sync_ = owner_ == shard ? before_move_ : DataVersion{};
   if (is_intact()) enter(State::incomplete);
 }
 

@@ -97,6 +97,14 @@ std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Mem
   return gone.heard_at < since + rumour_delay ? there : std::nullopt;
 }
 
+bool is_without_slots(const LocalNode& local, const NodeId& node) {
+  return local.slots_of(local.view.member(node)->shard).none();
+}
+
+std::string lost_disk_key(const ShardId& shard, const NodeId& node) {
+  return shard_key(shard, "lost:" + node.hex());
+}
+
 contract::Batch unrecorded_moves(const LocalNode& local) {
   contract::Batch batch;
   for (const auto& node : local.moved) local.add_if_changed(batch, moved_key(node), "1");

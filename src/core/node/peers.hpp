@@ -19,6 +19,10 @@ std::pair<bool, std::uint32_t> preference_of(const LocalNode& local, const NodeI
 std::optional<NodeId> best_successor(const LocalNode& local, std::vector<NodeId> replicas, bool by_user);
 // Returns the server that runs in the place of one that has lost its disk.
 std::optional<NodeId> replacement_of(const LocalNode& local, const contract::Member& gone);
+bool is_without_slots(const LocalNode& local, const NodeId& node);  // The shard of this member has no slots.
+// This gossip register records that a member has lost its disk, because its address is no longer known once it is forgotten. The
+// shard's next primary deletes the register.
+std::string lost_disk_key(const ShardId& shard, const NodeId& node);
 // Returns the gossip that keeps a server from passing for such a replacement after the restart of those that have seen it move.
 contract::Batch unrecorded_moves(const LocalNode& local);
 // Returns the servers that are still in a shard in whose place this node's shard was founded.

@@ -28,7 +28,8 @@ constexpr std::tuple fields{
     Field{"attempt", &Founding::attempt, number(UINT16_MAX), Rule::lenient},
     Field{"claim", &Founding::lowest_claim, number(claim_max), Rule::lenient},
     Field{"superseded", &Founding::superseded, slot_list, Rule::lenient},
-    Field{"ceded", &Founding::ceded, Format{&slots_by_shard_text, &parse_slots_by_shard}, Rule::lenient}};
+    Field{"ceded", &Founding::ceded, Format{&slots_by_shard_text, &parse_slots_by_shard}, Rule::lenient},
+    Field{"confirms", &Founding::confirms, flag()}};
 }  // namespace founding_record
 
 }  // namespace

@@ -35,7 +35,8 @@ struct Founding {
       0;  // It is above that of each earlier takeover of the same shard that the founder knew of.
   std::uint64_t lowest_claim = 0;  // With regions, this orders takeovers that do not know of each other.
   SlotSet superseded{};            // Other shards have the valid data of these slots.
-  SlotsByShard ceded{};  // These surviving shards have the only keys of these slots, and claim them.
+  SlotsByShard ceded{};   // These surviving shards have the only keys of these slots, and claim them.
+  bool confirms = false;  // The old shard had a list of replicas with confirmed writes.
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 

@@ -86,6 +86,7 @@ class Actor {
   void set_latency(const Words& words);
   void drain(const Words& words);
   void forbid_failover(const Words& words);
+  void stop_confirming(const Words& words);
   void place_servers(const Words& words);
   void delay_replication(const Words& words);
   void add(const Words& words);

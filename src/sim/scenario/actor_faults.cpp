@@ -248,6 +248,12 @@ void Actor::forbid_failover(const Words& words) {
   }
 }
 
+void Actor::stop_confirming(const Words& words) {
+  if (words.size() != 2) puzzled(words);
+  for (NodeIndex index = 0; index < cluster_.size(); ++index)
+    cluster_.node(index).config().has_stopped_confirming = true;
+}
+
 void Actor::place_servers(const Words& words) {
   if (words.size() != 2) puzzled(words);
   for (NodeIndex index = 0; index < cluster_.size(); ++index) {

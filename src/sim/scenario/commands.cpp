@@ -40,6 +40,8 @@ std::span<const Actor::Verb> Actor::verbs() {
       {{"region east|west <node>...", "sets their swim.region"}, &Actor::set_region},
       {{"drain <node>...", "sets their swim.drain"}, &Actor::drain},
       {{"no failover <node>...", "sets their cluster-replica-no-failover"}, &Actor::forbid_failover},
+      {{"cease confirming", "clients no longer ask for confirmations, as after their last WAIT"},
+       &Actor::stop_confirming},
       {{"place servers", "sets swim.shards 1 on every node, so that free servers become replicas"},
        &Actor::place_servers},
       {{"delay replication <node> <node> <duration>",
