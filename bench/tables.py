@@ -421,7 +421,7 @@ def headlines() -> str:
         ["cluster traffic of one server, with 100 servers",
          *(f"{short(side['bus_bytes_per_node_s'] / 1000)} KB/s" for side in idle)],
         ["processor time for a GET on Valkey 9.1, relative to native", 1, f"{get['module']['ratio']:.2f}"],
-        ["longest latency of other clients while a sixth of all slots, with 1 000 000 keys, move",
+        ["longest latency of other clients while 1 000 000 keys move (a sixth of all slots)",
          *(f"{move[side]['others_ms']:.0f} ms" for side in ("native", "module"))],
     )  # fmt: skip
 
