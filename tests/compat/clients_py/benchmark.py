@@ -4,7 +4,7 @@ The same as program.py for valkey-benchmark --cluster: a call is a short run of 
 that a run ends, that it completed all its requests if it says that it succeeded, and what it complains about.
 """
 import json
-import os
+import pathlib
 import re
 import subprocess
 import sys
@@ -25,10 +25,10 @@ KINDS = {  # of several commands, separated by ";", 9.1 can do sequences; 8.0 ca
 }
 
 
-def processor_time_s(pid):
-    with open(f"/proc/{pid}/stat") as stat:
-        words = stat.read().rpartition(")")[2].split()
-    return (int(words[11]) + int(words[12])) / os.sysconf("SC_CLK_TCK")
+def runnable_time_s(pid):
+    """How long the threads of a process have run or waited for a processor. A busy machine does not lower this sum."""
+    threads = pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat")
+    return sum(int(nanoseconds) for thread in threads for nanoseconds in thread.read_text().split()[:2]) / 1e9
 
 
 class Runs(Kind):
@@ -52,7 +52,7 @@ class Runs(Kind):
         try:
             output, _ = process.communicate(timeout=self.hang_s)
         except subprocess.TimeoutExpired:
-            busy = processor_time_s(process.pid) > self.hang_s / 10
+            busy = runnable_time_s(process.pid) > self.hang_s / 2
             process.kill()
             process.communicate()
             if busy:  # who waits for an answer needs no processor
