@@ -204,6 +204,7 @@ def test_a_forgotten_holder_that_is_met_again_keeps_its_writes(restarts):
     wait_until(lambda: primary.call("SWIM.CLUSTER", "FORGET", holder_id), "the holder is forgotten")
     holder.start() if restarts else holder.cont()
     wait_until(lambda: "has forgotten this node" in holder.log(), "the holder has learned that", 60)
+    holder.runs_longer_than(int(holder.fields("INFO", "server")["uptime_in_seconds"]) + 1, "it may have created a shard")
     wait_until(lambda: primary.call("SWIM.CLUSTER", "MEET", holder.host, holder.port), "the holder is added again")
     wait_until(lambda: data.primary().call("GET", "key") == "confirmed", "the confirmed write is served", 60)
 

@@ -82,8 +82,11 @@ void ConfirmedCopy::watch_disks() {
 // A holder that joins the cluster again looks like a member of this shard until it learns that the shard has removed it.
 void ConfirmedCopy::find_removed_holders() {
   constexpr std::size_t most_published = 8;
+  const auto& named = log_.primaryship();
+  const bool is_down = named && view_.is_peer(local_.self()) &&
+                       (local_.is_named() ? !local_.primary_here : local_.is_gone(named->node));
   std::vector<NodeId> removed;
-  for (const auto& node : local_.primary_here || is_complete() ? std::set<NodeId>{} : listed_holders()) {
+  for (const auto& node : is_down && !is_complete() ? listed_holders() : std::set<NodeId>{}) {
     const bool was_removed = !view_.is_peer(node) || std::ranges::count(s_.removed_holders, node) > 0;
     if (was_removed && removed.size() < most_published) removed.push_back(node);
   }
@@ -110,8 +113,8 @@ void ConfirmedCopy::step() {
   if (clock_.every(report_interval, catch_up->next_report)) out_.want_report();
 }
 
-// A node that was forgotten may have it. A user who knows better uses FORCE. If that node joins the cluster again, it passes
-// through a shard of its own, which has no primary, on its way back to this one.
+// A node that was forgotten may have it. A user who knows better uses FORCE. If that node joins the cluster again, it is alone in a
+// shard without slots until it returns to this one.
 bool ConfirmedCopy::may_have_data(const NodeId& node) const {
   if (s_.replaced.contains(node)) return false;
   const auto* member = view_.member(node);
@@ -119,9 +122,10 @@ bool ConfirmedCopy::may_have_data(const NodeId& node) const {
     return view_.global().value(lost_disk_key(local_.shard(), node)) == nullptr ||
            !VSWIM_RULE(in_sync_lost_disks);
   if (!view_.has_left(node)) return true;
-  const auto* shard = view_.shard(member->shard);
-  return view_.is_alive(node) && (shard == nullptr || !shard->primary) &&
-         view_.members_of(member->shard).size() == 1;
+  const bool is_listed_holder = log_.in_sync() && log_.in_sync()->value.nodes.contains(node);
+  const bool may_return = view_.is_alive(node) || std::ranges::count(s_.removed_holders, node) > 0;
+  return is_listed_holder && may_return && view_.members_of(member->shard).size() == 1 &&
+         is_without_slots(local_, node);
 }
 
 bool ConfirmedCopy::is_in_memory() const { return is_listed(local_) && s_.has_caught_up; }

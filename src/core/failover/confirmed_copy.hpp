@@ -22,7 +22,7 @@ class ConfirmedCopy : Component {
   bool awaits_holder() const;  // It may lack confirmed writes, and a node that has them may come back.
   bool is_left_out() const;    // The list has others, but not this node.
   bool may_have_data(const NodeId& node) const;
-  // The holders that this node waits for although they have left the shard. Gossip asks them to return.
+  // The holders that this node waits for although they were forgotten. Gossip asks them to return.
   const std::vector<NodeId>& removed_holders() const { return s_.removed_holders; }
 
  private:

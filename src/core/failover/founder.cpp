@@ -131,24 +131,25 @@ bool Founder::await_lost_successor() {
   return true;
 }
 
-// A forgotten node that joins the cluster again gets a shard of its own. If it became the primary there, its copy would no longer
-// count for its former shard.
-bool Founder::return_to_waiting_shard() {
+// A forgotten node that joins the cluster again is the primary of a shard of its own. It stays there if it has keys that may not be
+// those of its former shard, because a sync would delete them.
+void Founder::return_to_waiting_shard() {
+  constexpr Duration check_interval = milliseconds(200);
+  if (!local_.primary_here || !local_.only_member() || log_.slots().owns_any() || now_ < next_return_check_)
+    return;
+  next_return_check_ = now_ + check_interval;
   const auto waits = [&](const NodeId& node) {
     return view_.info(node) != nullptr && std::ranges::count(view_.info(node)->awaits, local_.self()) > 0;
   };
   const auto members = live_members(local_);
   const auto waiting = std::ranges::find_if(members, waits);
-  if (waiting == members.end() || intent_of(local_, local_.self()) || !VSWIM_RULE(in_sync_holder_returns))
-    return false;
+  if (waiting == members.end() || !VSWIM_RULE(in_sync_holder_returns)) return;
+  if (local_.lineage.founding(local_.shard()) != nullptr) return;  // It has left by a takeover.
   const ShardId former = view_.member(*waiting)->shard;
-  if (local_.engine.is_known() && !engine_.loading && copy_.owner() != former) return false;
-  if (uses_.relocation.is_ready()) {
-    out_.notice("this node returns to " + local_.name_of(former) + ", which waits for its data");
-    uses_.relocation.join(former);
-  }
-  uses_.restart.delay_proposals(Restart::retry_delay);
-  return true;
+  if (former == local_.shard() || !shard_is_empty(local_) || !uses_.relocation.is_ready()) return;
+  if (engine_.keys > 0 && !copy_.is_unchanged_copy_of(former)) return;
+  out_.notice("this node returns to " + local_.name_of(former) + ", which waits for it");
+  uses_.relocation.join(former);
 }
 
 void Founder::name_first_primary() {
@@ -177,7 +178,7 @@ void Founder::name_first_primary() {
           local_.self(), [](const auto&) {}, std::move(inherited));
       return uses_.restart.delay_proposals(Restart::retry_delay);
     }
-  } else if (await_lost_successor() || return_to_waiting_shard()) {
+  } else if (await_lost_successor()) {
     return;
   }
   uses_.restart.propose_self(std::move(inherited));

@@ -35,6 +35,7 @@ void DataCopy::on_report(const EngineReport& report) {
   const bool was_emptied = has_keys_ && report.keys == 0 && !report.link_up && report.offset <= offset_;
   track_writes(report);
   has_keys_ = report.keys > 0;
+  if (!has_keys_) brought_.reset();
   offset_ = std::max<std::uint64_t>(report.offset, 1);  // A replica without a primary reports at least 1.
   loaded_ = report.loaded;
   live_ = report.version;
@@ -49,13 +50,17 @@ void DataCopy::on_shard(const ShardId& shard) {
   if (shard == shard_) return;
   if (belongs_to_shard()) before_move_ = version();
   shard_ = shard;
-  previous_ = {};
-  // The node may return to its former shard with the copy that it had there.
-  before_sync_ = owner_ == shard ? before_move_ : DataVersion{};
+  previous_ = before_sync_ = {};
+  if (is_unchanged_copy_of(shard)) {
+    owner_ = shard;
+    before_sync_ = brought_->version;
+  }
+  brought_.reset();
   if (is_intact()) enter(State::incomplete);
 }
 
 void DataCopy::on_serving() {
+  if (owner_ && owner_ != shard_) brought_ = {*owner_, is_as_loaded() ? loaded_ : before_move_};
   owner_ = shard_;
   previous_ = before_sync_ = {};
   enter(State::primary);
@@ -63,6 +68,7 @@ void DataCopy::on_serving() {
 
 void DataCopy::on_in_sync() {
   owner_ = shard_;
+  brought_.reset();
   before_sync_ = {};
   enter(State::in_sync);
 }
@@ -85,6 +91,10 @@ void DataCopy::on_up_to_date(Instant lease_end) {
 
 bool DataCopy::was_away(Duration limit) const {
   return VSWIM_RULE(absence) && primary_named_at_ && *primary_named_at_ > informed_until_ + limit;
+}
+
+bool DataCopy::is_unchanged_copy_of(const ShardId& shard) const {
+  return is_primary() && brought_ && brought_->owner == shard && brought_->version.known();
 }
 
 bool DataCopy::belongs_to_shard() const {

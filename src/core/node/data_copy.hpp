@@ -30,6 +30,7 @@ class DataCopy {
   void on_ancestry(bool of_ancestor) { of_ancestor_ = of_ancestor; }
   void on_shard(const ShardId& shard);  // The server is a member of this shard from now on.
   void on_serving();
+  void on_writable() { brought_.reset(); }  // Its shard has slots or imports some.
   void on_in_sync();
   // The server is told to follow another primary. `handed_over`: that one is known to have all that this one acknowledged.
   void on_new_primary(bool handed_over);
@@ -43,6 +44,8 @@ class DataCopy {
   bool is_current() const { return state_ == State::primary || state_ == State::in_sync; }
   bool is_behind() const { return state_ == State::behind; }
   bool belongs_to_shard() const;
+  // The server came from that shard, and has since been only the primary of a shard without slots.
+  bool is_unchanged_copy_of(const ShardId& shard) const;
   const std::optional<ShardId>& owner() const { return owner_; }
   CopyGrade grade() const;
   DataVersion version() const;
@@ -67,6 +70,10 @@ class DataCopy {
     deposed,     // It was the primary and was replaced without a handover.
     incomplete,  // A full sync has begun to replace the copy, or the server has changed its shard.
   };
+  struct Brought {
+    ShardId owner;
+    DataVersion version;
+  };
   void enter(State next);
   void track_writes(const EngineReport& report);
   bool is_intact() const { return state_ != State::loaded && state_ != State::incomplete; }
@@ -75,6 +82,7 @@ class DataCopy {
   ShardId shard_;
   ShardId first_shard_;           // A file of unknown origin is taken for this shard's.
   std::optional<ShardId> owner_;  // The shard whose data it is, as far as that is known.
+  std::optional<Brought> brought_;
   DataVersion loaded_, live_, previous_;
   DataVersion last_write_;         // The copy has received only pings since this version.
   std::uint64_t quiet_until_ = 0;  // This is the last offset that it has seen in the history of that version.

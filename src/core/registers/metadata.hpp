@@ -60,7 +60,7 @@ struct NodeInfo {
   DataVersion brought{};              // of a set's server: the version of the files that it has loaded, and
   ShardId brought_from{};             // whose they are, if that is known
   bool loads_files = false;           // It has just started, and is loading its dump or append-only file.
-  std::vector<NodeId> awaits{};       // Its shard waits for these nodes, which are no longer members of it.
+  std::vector<NodeId> awaits{};       // Its shard waits for these nodes, although they were forgotten.
   DataVersion origin{};               // of a primary: the version that it had when it became the primary
   // It has swim.follow, and became the primary with just the files that it had loaded. Without an origin, it may yet do so.
   bool resumed = false;

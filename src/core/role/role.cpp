@@ -236,6 +236,7 @@ void Role::update_rights() {
     changes.election.advise_rank();  // The primary should also lead the log.
   }
   if (serves) node_.copy.on_serving();
+  if (log_.slots().owns_any() || local_.has_open_import()) node_.copy.on_writable();
 }
 
 void Role::step() {
