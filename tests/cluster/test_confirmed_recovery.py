@@ -131,6 +131,19 @@ def test_a_former_holder_that_returns_without_its_disk_is_not_awaited():
     wait_until(lambda: data.primary().call("SET", "key", "later"), "the set accepts writes", 60)
 
 
+def test_a_server_that_has_to_learn_its_own_address_replaces_the_one_that_has_lost_its_disk():
+    data, primary, lost, _ = saved_set()
+    former_id = lost.call("SWIM.CLUSTER", "MYID")
+    lost.kill()
+    lost.wipe()
+    lost.config |= {"bind": f"{lost.host} 127.0.1.1"}
+    lost.start()
+    wait_until(lambda: lost.replication().get("master_link_status") == "up", "the empty server has joined", 60)
+    lost.kill()
+    lost.start()
+    wait_until(lambda: former_id not in primary.call("SWIM.CLUSTER", "NODES"), "the old id is forgotten", 60)
+
+
 def test_the_cost_of_a_takeover_names_a_stopped_replica_that_has_no_vote():
     data, primary, holder, other = saved_set(arbiters=2)
     write(data, "SET", "key", "confirmed")

@@ -11,7 +11,8 @@ LocalNode::~LocalNode() = default;
 bool LocalNode::set_membership(const contract::MembershipChanged& membership) {
   for (const auto& member : membership.members) {
     const auto* known = view.member(member.id);
-    if (known == nullptr || known->address == member.address) continue;
+    // A server that listens on several addresses has no IP address until it has learned its own from a peer.
+    if (known == nullptr || !known->address.has_ip() || known->address == member.address) continue;
     // The other member may return to that address too, and is no newer for it.
     for (const auto& other : membership.members) {
       if (other.id != member.id && other.address == member.address) moved.insert({member.id, other.id});
