@@ -450,6 +450,24 @@ def test_a_home_that_restarts_with_older_data_waits(is_frozen):
         equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves"), "new", "the value")
 
 
+def test_the_status_prefers_the_newest_copy_at_home_to_an_older_remote_one():
+    with TwoRegions(2, 2).assemble() as cluster:
+        east, (remote, _) = cluster.east, cluster.west
+        cluster.wait_homes(east)
+        primary = east.primary()
+        (replica,) = (server for server in east if server is not primary)
+        for value, server in enumerate((primary, remote, replica)):
+            wait_until(lambda: primary.call("SET", "key", value), "a write")
+            cluster.wait_replicated()
+            server.save()
+        cluster.kill(cluster)
+        for server in primary, remote, replica:
+            server.start()
+        wait_for_status(primary, "cannot be reached and may be newer", f"{replica.port} CLUSTER FAILOVER FORCE")
+        wait_until(lambda: replica.call("CLUSTER", "FAILOVER", "FORCE"), "the failover is accepted")
+        equal(wait_until(lambda: replica.call("GET", "key"), "east serves", LIMIT_S), "2", "the value")
+
+
 def restart_home_behind_a_cut_link(cluster, files):
     """Only the remote replica has the value "new". Returns once a server at home says that it waits for that replica."""
     east = cluster.east

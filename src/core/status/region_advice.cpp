@@ -124,7 +124,13 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
   if (copy == nullptr) return advice_on_silent_copy(cluster, shard);
   const Node* restarted =
       shard.has_primary && shard.primary()->facts && !shard.primary()->is_remote ? shard.primary() : nullptr;
-  if (restarted != nullptr ? has_as_much(*restarted) : std::ranges::any_of(shard.nodes, has_as_much))
+  // A restarted primary gives way to a replica at home that has even more than the remote one.
+  const auto rivals_copy = [&](const Node& node) {
+    if (!has_as_much(node)) return false;
+    return restarted == nullptr || &node == restarted ||
+           (!node.no_failover && supersedes(node.facts->version, copy->facts->version));
+  };
+  if (std::ranges::any_of(shard.nodes, rivals_copy))
     return std::ranges::any_of(shard.nodes, awaits_remote_copy) ? advice_on_silent_copy(cluster, shard)
                                                                 : std::nullopt;
   return Advice{shard_name(cluster, shard) + " is down: its newest available copy is in region " +
