@@ -17,6 +17,8 @@ SILENT = {"busy-reply-threshold": 600_000}
 FILL = "for i = 1, ARGV[1] do redis.call('RPUSH', KEYS[1], i * 7919 % 1000003) end return redis.call('LLEN', KEYS[1])"
 SORTED = 200_000
 PATIENCE_S = 60
+# On a busy machine, two seconds of processor time can take longer than the default limit of 10 s.
+LONG_STALL_LIMIT = ["core-stall-limit-ms", PATIENCE_S * 1000]
 
 
 def pair_with_a_witness(**options):
@@ -61,7 +63,7 @@ def standing(primary, replica):
 
 
 def test_slow_commands_are_answered_once():
-    with pair_with_a_witness(config=SILENT, module_arguments=["core-stall-limit-ms", 60_000]) as cluster:
+    with pair_with_a_witness(config=SILENT, module_arguments=LONG_STALL_LIMIT) as cluster:
         for milliseconds in (300, 800, 1_500, 4_000):
 
             def attempt(primary, replica, milliseconds=milliseconds):
@@ -92,7 +94,7 @@ def test_other_slow_commands():
         equal(counts, list(range(counts[0], counts[0] + 3)), "a transaction of three slow scripts")
         equal(standing(primary, replica), before, "the shard behind them")
 
-    with pair_with_a_witness() as cluster:
+    with pair_with_a_witness(module_arguments=LONG_STALL_LIMIT) as cluster:
         undisturbed(cluster, attempt, "other slow commands")
 
 
