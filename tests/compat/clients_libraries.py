@@ -29,6 +29,7 @@ PYTHON_ERRORS = [
 IOREDIS_ERRORS = [
     ("Too many Cluster redirections", "maxRedirections: this option limits the max redirections allowed when sending a command"),
     ("^ClusterAllFailedError: Failed to refresh slots cache", "None of startup nodes is available"),
+    ("^Error: None of startup nodes is available", "clusterRetryStrategy: the same timeout, as a pipeline reports it"),
     ("Connection is closed", "retryDelayOnFailover: if the target node is disconnected when sending a command"),
     ("CLUSTERDOWN", "retryDelayOnClusterDown"),
     ("TRYAGAIN", "retryDelayOnTryAgain"),
