@@ -36,6 +36,18 @@ std::optional<Slot> unfinished_drop(const LocalNode& local, const SlotJob& job) 
   return std::nullopt;
 }
 
+// A standby that deletes the slots of its source concludes from the reply that no other server has written to them. The entry
+// therefore also renews the primaryship, so that the log rejects it if a successor was named first.
+bool renews_primaryship(const SlotJob& job) {
+  return job.client && job.remove.any() && VSWIM_RULE(deletion_renews);
+}
+
+// A renewal must neither replace a successor nor interrupt a planned failover.
+bool may_commit(const LocalNode& local, const SlotJob& job) {
+  return local.primary_here &&
+         (!renews_primaryship(job) || (local.is_named() && !local.log.primaryship()->fenced));
+}
+
 std::string error_of(const contract::Completed& done) {
   if (done.outcome == contract::Outcome::stale) return "the shard's log changed meanwhile, try again";
   if (done.outcome == contract::Outcome::failed) return "the shard's log refused the change: " + done.text;
@@ -95,7 +107,7 @@ void SlotJobs::finish(const SlotJob& job) {
 
 std::string SlotJobs::why_refused(const SlotJob& job) const {
   const auto name = [](Slot slot) { return "slot " + std::to_string(slot); };
-  if (!local_.primary_here)
+  if (!may_commit(local_, job))
     return "this node is not the primary of its shard or has no lease, try again later";
   if (job.change && !may_change(*job.change, log_.slots().at(job.change->slot)))
     return name(job.change->slot) + " changed meanwhile, try again";
@@ -139,7 +151,7 @@ void SlotJobs::step() {
   constexpr Duration drop_poll_interval = milliseconds(5);
   while (!queue_.empty() && !operations_.in_flight(write_)) {
     const auto& job = queue_.front();
-    if (!local_.primary_here && !job.is_disputed && !clock_.due(job.deadline)) return;
+    if (!may_commit(local_, job) && !job.is_disputed && !clock_.due(job.deadline)) return;
     if (local_.primary_here && unfinished_drop(local_, job) && !clock_.due(job.deadline))
       return void(clock_.in(drop_poll_interval));
     if (const auto reason = why_refused(job); !reason.empty()) {
@@ -153,6 +165,8 @@ void SlotJobs::step() {
         next != nullptr && next->change && !job.remove[next->change->slot] && why_refused(*next).empty() ? 2
                                                                                                          : 1;
     if (auto batch = batch_of(written_); !batch.empty()) {
+      if (renews_primaryship(job))
+        batch.push_back(local_.log_write(primaryship_key, primaryship_text(local_.self(), false)));
       write_ = operations_.write_log(std::move(batch), [this](const auto& done) { on_written(done); });
       return;
     }
