@@ -388,6 +388,23 @@ def test_a_promotion_completes_if_the_source_fails_over_before_it_confirms_that_
     equal(follower.log().count("writes are paused at"), 1, "the attempts, of which none may be undone")
 
 
+def test_a_standby_follows_the_successor_of_an_idle_primary_that_is_slow_to_shut_down():
+    """The old primary sends a last request for an acknowledgement, so the follower's offset is above the successor's."""
+    primary, successor = source = source_cluster(1, replicas=1)
+    for server in source:
+        server.call("CONFIG", "SET", "repl-ping-replica-period", 3600, "repl-timeout", 7200)
+    (follower,) = standby_of(source, 1)
+    silent_replica = primary.connect()  # The primary waits for it, and meanwhile stays connected to the follower.
+    silent_replica.send(("PSYNC", "?", -1))
+    wait_until(lambda: primary.replication()["connected_slaves"] == "3", "the silent replica is connected")
+    follower.stop()
+    primary.terminate()
+    wait_until(lambda: "Waiting for replicas before shutting down" in primary.log(), "the primary has sent its request")
+    follower.cont()
+    wait_until(lambda: follows(follower, successor), "the follower goes on with the successor")
+    check("may have restarted" not in follower.log(), "the successor is not taken for a server that has restarted")
+
+
 def test_a_forced_promotion_names_the_server_with_the_only_copy_instead_of_advising_to_discard_it():
     source = source_cluster(1)
     standby = standby_of(source, 3)

@@ -18,7 +18,11 @@ void Recorder::record_source() {
       following_.source_is_this_cluster())
     return;
   if (shard == nullptr) return;
-  const bool is_in_step = engine_.link_up && following_.has_copy_of(*shard);
+  // After a failover of the source, the link may still be the one to the old primary. Recording the successor with the run id of
+  // that server would make it look as if it had restarted.
+  const bool has_reached_it =
+      !following_.has_followed_another_than(*shard) || shard->history == engine_.history;
+  const bool is_in_step = engine_.link_up && following_.has_copy_of(*shard) && has_reached_it;
   if (!is_in_step && safeguards_.why_source_is_refused().empty()) return;
   SourceRecord wanted{FollowedShard{shard->primary, shard->slots}, following_.demoted_to(),
                       safeguards_.has_rejected_writes(), safeguards_.refused_history()};
