@@ -19,7 +19,7 @@ from cutover_fuzzing import TAGS, Writer, acknowledged, check_writes, keys_of, m
 from harness import Cluster, Server, check, check_server_logs
 from lifecycle_operator import attempt, happens, is_primary
 from lifecycle_script import FILES
-from resp import slot_of
+from resp import SLOTS, slot_of
 from test_follow import command_takeover, list_of
 from tiers import USABLE
 
@@ -230,14 +230,14 @@ class Run:
             return server.nodes()[server.id()].slots()
 
         def move():
-            for first, last in ranges_of(slots_of(giver)):
-                attempt(giver, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", taker.id())
-            return not slots_of(giver)
+            """The primaries are looked up each time, because an earlier CLUSTER FAILOVER may still take effect."""
+            owners = sorted(filter(slots_of, filter(is_primary, self.serving)), key=lambda server: len(slots_of(server)))
+            for giver in owners[:-1]:
+                for first, last in ranges_of(slots_of(giver)):
+                    attempt(giver, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, last, "NODE", owners[-1].id())
+            return len(owners) == 1 and len(slots_of(owners[0])) == SLOTS
 
-        owners = [server for server in self.serving if is_primary(server) and slots_of(server)]
-        if len(owners) > 1:
-            giver, taker = owners[:2]
-            self.insist(move, f"{giver} gives all its slots to {taker}")
+        self.insist(move, "one shard gets all slots")
 
     def lose_majority(self):
         """A primary of the promoted cluster goes on alone, and still has to fence the old cluster afterwards."""
