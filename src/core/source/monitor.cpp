@@ -290,9 +290,13 @@ void Monitor::on_other_server(const ServerAddress& server, const ServerResponse&
     if (!response.refused && std::ranges::count(round_->settings.servers, server) > 0) silent_.insert(server);
     return;
   }
-  if (note_if_peer(server, response)) return;
-  note_if_native(server, reply_text(response.replies[info_reply]));
   auto& topology = *round_->topology;
+  // After a failback, a member of the source may still report that it follows this cluster. It must not be joined.
+  const bool is_member_of_source =
+      topology.runs_module && !topology.is_configured_alike &&
+      std::ranges::count(topology.nodes, reply_text(response.replies[id_reply]), &NodeLine::id) > 0;
+  if (is_member_of_source || note_if_peer(server, response)) return;
+  note_if_native(server, reply_text(response.replies[info_reply]));
   if (topology.nodes.empty() && std::ranges::count(topology.shards.front().replicas, server) > 0)
     topology.native_replicas.push_back(server);
 }

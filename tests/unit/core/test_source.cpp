@@ -169,6 +169,36 @@ TEST_CASE("the other cluster is found through any of its servers, and companions
   CHECK(monitor.step(now, {}, number).empty());  // it rests
 }
 
+TEST_CASE("a member of a source with the module is no peer, even if it still follows its former source") {
+  const auto peers_with_replica = [](const std::string& replica_id) {
+    const std::string member_id(40, 'c');
+    Monitor monitor;
+    std::uint64_t number = 0;
+    for (int i = 0; i < 20 && monitor.completed_rounds() == 0; ++i) {
+      for (const auto& request :
+           monitor.step(Instant{seconds(100).ns}, {{{"there", 1}}, *NodeId::parse(id_b), ""}, number)) {
+        const bool is_primary = request.to.host == "there";
+        ServerResponse response{request.id, {}, "", false};
+        response.replies = {
+            Reply::bulk(is_primary
+                            ? "role:master\r\nswim_role:primary\r\nslave0:ip=replica,port=1,offset=1\r\n"
+                            : "role:slave\r\nswim_role:none\r\n"),
+            Reply::bulk(is_primary ? "cluster_slots_assigned:6\r\n" : "swim_follows:here:1\r\n"),
+            {Reply::Array{}},
+            Reply::bulk(is_primary ? id_a : replica_id),
+            parsed("*1\r\n*3\r\n:0\r\n:5\r\n*3\r\n$5\r\nthere\r\n:1\r\n$40\r\n" + id_a + "\r\n"),
+            {Reply::Array{}},
+            Reply::bulk(line(id_a, 1, "myself,master", " 0-5") + line(member_id, 2, "master"))};
+        response.replies.resize(request.commands.size());
+        monitor.on_response(response);
+      }
+    }
+    return monitor.peers().size();
+  };
+  CHECK(peers_with_replica(std::string(40, 'c')) == 0);
+  CHECK(peers_with_replica(std::string(40, 'd')) == 1);
+}
+
 TEST_CASE("the lag is the age of the newest sample that the copy has reached") {
   const auto at = [](std::int64_t ms) { return Instant{} + milliseconds(ms); };
   LagMeter meter;
