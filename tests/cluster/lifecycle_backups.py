@@ -28,11 +28,22 @@ class Backups(threading.Thread):
         if self.is_alive():
             self.join()
 
+    def forget_lost_servers(self, server):
+        """Follows the advice of the tool, and returns whether there was such a server. All others are running by now."""
+        nodes = attempt(server, self.operator.cluster, "NODES") or ""
+        lost = [line.split()[0] for line in nodes.splitlines() if "fail" in line.split()[2].split(",")]
+        for node in lost:
+            attempt(server, self.operator.cluster, "FORGET", node)
+        return bool(lost)
+
     def check_last(self, keys):
         """The clients have stopped, and all slots are served."""
         folder, reader = new_folder(), single_server(version=self.operator.version)
         for command, server in ("backup", self.operator.running()[0]), ("restore", reader):
-            if (done := run(command, server, folder)).returncode != 0:
+            done = run(command, server, folder)
+            if "CLUSTER FORGET" in done.stderr.rpartition("The backup has failed")[2] and self.forget_lost_servers(server):
+                done = run(command, server, folder)
+            if done.returncode != 0:
                 return self.findings.append(Finding("no_backup", done.stderr, []))
         for key in keys:
             served = [attempt(server, "SORT", key) for server in self.operator.running()]

@@ -250,6 +250,24 @@ def test_an_interrupted_backup_cannot_be_restored(number):
     expect_failure(run("restore", source, folder, "--replace"), REFUSED, "not a complete backup")
 
 
+def test_a_backup_of_an_empty_primary_names_the_missing_replica_as_the_cause():
+    with Cluster(5, config=NO_DELAY | {"save": '""'}).start() as cluster:
+        primary, replica, lost = cluster[:3]
+        cluster.create_small([primary], [(replica, primary), (lost, primary)])
+        primary.call("SET", "key", 1)
+        cluster.wait_replicated()
+        lost_id = lost.id()
+        for server in lost, replica, primary:
+            server.kill()
+        for server in primary, replica:
+            server.start()
+        wait_until(lambda: any(server.ask("GET", "key") is None for server in (primary, replica)), "the shard serves again")
+        done = run("backup", primary, new_folder(), "--patience", 1)
+        check(done.returncode == REFUSED and "a replica that may still have the data is down" in done.stderr, done.stderr)
+        primary.call("CLUSTER", "FORGET", lost_id)
+        back_up(primary)
+
+
 def test_a_backup_overwrites_nothing_and_says_why_it_fails():
     first, second = shards(2)
     expect_failure(run("backup", first, back_up(first)), REFUSED, "is not empty")
