@@ -16,8 +16,8 @@ SILENCE_LIMIT_S = 60
 POLL_S = 0.1
 # The primary sends no writes before it has an acknowledgement. It is of offset 0, so that WAIT never counts on this tool.
 ACKNOWLEDGEMENT = b"*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$1\r\n0\r\n"
-WITHHOLDS_DATA = ("it is not the primary any more, or it is empty while a replica that may still have the data is down. Start that "
-                  "replica, or remove it with CLUSTER FORGET if it is lost")
+WITHHOLDS_DATA = ("it is not the primary any more, or it is empty while a replica that may still have the data is down. "
+                  "Start that replica, or remove it with CLUSTER FORGET if it is lost")
 
 
 class Stream(threading.Thread):
