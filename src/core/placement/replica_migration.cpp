@@ -34,6 +34,17 @@ std::optional<ShardId> remote_place_of(const LocalNode& local, const Picture& pi
   return plan.at(node);
 }
 
+// Returns the shards to which other remote replicas of this shard are about to move. The primary lets only those replicas go, and
+// another one that kept asking would hold the consent that they need.
+std::set<ShardId> remote_places_of_peers(const LocalNode& local, const Picture& picture) {
+  std::set<ShardId> places;
+  if (!local.is_remote(local.self()) || !VSWIM_RULE(remote_replica_yields)) return places;
+  for (const auto& peer : local.reachable_peers()) {
+    if (const auto place = remote_place_of(local, picture, peer)) places.insert(*place);
+  }
+  return places;
+}
+
 }  // namespace
 
 // As in a native cluster, a primary that gets its first slots while others have replicas is owed one.
@@ -92,12 +103,14 @@ void ReplicaMigration::tick() {
   // The delay leaves time to a user who is adding replicas one by one.
   if (remote_place && now_ >= s_.spare_since + seconds(15)) return request_move(*remote_place);
   if (orphaned_.empty()) return;
+  const auto taken = remote_places_of_peers(local_, picture);
   for (const Duration delay : {seconds(5), seconds(15)}) {
     const auto plan =
         plan_replicas(picture, settings_.shards == 0 ? 0 : wanted_replicas(settings_), barrier(settings_));
     const auto own = plan.find(local_.self());
     VSWIM_ASSERT(own == plan.end() || orphaned_.contains(own->second), "a replica is sent only to an orphan");
-    if (own != plan.end() && now_ >= orphaned_.at(own->second) + delay) return request_move(own->second);
+    if (own != plan.end() && !taken.contains(own->second) && now_ >= orphaned_.at(own->second) + delay)
+      return request_move(own->second);
     picture.free.clear();
   }
 }
