@@ -149,9 +149,14 @@ def test_a_new_home_that_restarts_during_a_switchover_does_not_overwrite_the_for
         wait_until(lambda: west[0].role() == "master", "the successor is promoted", LIMIT_S, every_s=0.002)
         cluster.kill(west)
         west.start()
-        wait_for_status(east[0], "its newest available copy is in region east")
-        east[0].call("CLUSTER", "FAILOVER", "FORCE")
-        equal(wait_until(lambda: east.primary().call("GET", "key"), "east serves", LIMIT_S), "new", "the key")
+
+        def recover():
+            """If the kill came before the home had changed, east takes over by itself."""
+            if "its newest available copy is in region east" in str(east[0].call("SWIM.STATUS")):
+                east[0].call("CLUSTER", "FAILOVER", "FORCE")
+            return east.primary().call("GET", "key")
+
+        equal(wait_until(recover, "east serves", LIMIT_S), "new", "the key")
 
 
 def test_a_switchover_does_not_count_a_replica_without_a_link():

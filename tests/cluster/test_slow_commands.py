@@ -56,7 +56,7 @@ def standing(primary, replica):
     return {
         "role": primary.role(),
         "syncs": [stats[name] for name in ("sync_full", "sync_partial_ok", "sync_partial_err")],
-        "link": replica.replication().get("master_link_status"),
+        "is linked": "master_link_status:up" in replica.connect(timeout_s=PATIENCE_S).ask("INFO", "replication"),
         "fences": swim.get("swim_fences"),
         "lapses": swim.get("swim_lease_lapses"),
     }

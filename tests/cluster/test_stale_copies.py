@@ -50,6 +50,8 @@ def test_deleted_keys_do_not_return_when_the_primary_restarts_without_a_file():
     for server in data.all:
         server.lose()
     (primary.folder / "dump.rdb").unlink(missing_ok=True)
+    for server in newer, older:  # A copy counts only if its server has started by the time of the election.
+        server.start()
     equal(data.start().primary().call("EXISTS", "job"), 0, "the deleted key")
 
 
