@@ -153,7 +153,10 @@ def odd_clusters():
         followed(cluster, status(empty)["findings"][0]["remedy"])
         wait_until(lambda: status(first)["verdict"] == "at-risk", "they are served again")
 
+        # A primary that cannot save would otherwise hand over after a second.
+        replica.call("CONFIG", "SET", "cluster-replica-no-failover", "yes")
         refused_writes(first, second)
+        replica.call("CONFIG", "SET", "cluster-replica-no-failover", "no")
 
         empty.stop()
         told = status(first)  # It answers although one server is silent.
