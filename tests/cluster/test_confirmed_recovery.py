@@ -84,7 +84,8 @@ def test_a_former_holder_with_the_newest_file_takes_over_from_a_primary_that_has
     wait_until(lambda: holder.role() == "master" and holder.call("GET", "key") == "confirmed", "its data is served", 60)
 
 
-def test_an_older_replica_does_not_overwrite_a_newer_one_that_cannot_take_over():
+def set_with_a_replaced_primary():
+    """The primary has lost its disk and its old id is forgotten. The replica with the confirmed write is down."""
     data, primary, holder, other = saved_set(arbiters=2)
     save_confirmed_write(data, holder)
     former_id = primary.call("SWIM.CLUSTER", "MYID")
@@ -94,6 +95,11 @@ def test_an_older_replica_does_not_overwrite_a_newer_one_that_cannot_take_over()
         server.start()
     other.runs_longer_than(8, "it has seen that the primary is replaced")
     wait_until(lambda: data.arbiters[0].call("SWIM.CLUSTER", "FORGET", former_id), "the old id is forgotten")
+    return data, holder, other
+
+
+def test_an_older_replica_does_not_overwrite_a_newer_one_that_cannot_take_over():
+    data, holder, other = set_with_a_replaced_primary()
     holder.start()
     holder.runs_longer_than(12, "the other replica could have taken over")
     attempt(holder, "SWIM.CLUSTER", "FAILOVER", "FORCE")
@@ -223,15 +229,7 @@ def test_a_forgotten_holder_that_is_met_again_keeps_its_writes(restarts):
 
 
 def test_a_forgotten_server_that_had_lost_its_disk_is_not_awaited_after_a_restart():
-    data, primary, holder, other = saved_set(arbiters=2)
-    save_confirmed_write(data, holder)
-    former_id = primary.call("SWIM.CLUSTER", "MYID")
-    crash(*data.servers)
-    primary.wipe()
-    for server in primary, other:
-        server.start()
-    other.runs_longer_than(8, "it has seen that the primary is replaced")
-    wait_until(lambda: data.arbiters[0].call("SWIM.CLUSTER", "FORGET", former_id), "the old id is forgotten")
+    data, holder, other = set_with_a_replaced_primary()
     other.runs_longer_than(int(other.fields("INFO", "server")["uptime_in_seconds"]) + 2, "it has heard of that")
     crash(*data.running())
     data.start()
