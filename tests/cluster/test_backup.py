@@ -263,7 +263,7 @@ def test_a_backup_of_an_empty_primary_names_the_missing_replica_as_the_cause():
             server.start()
         wait_until(lambda: any(server.ask("GET", "key") is None for server in (primary, replica)), "the shard serves again")
         done = run("backup", primary, new_folder(), "--patience", 1)
-        check(done.returncode == REFUSED and "a replica that may still have the data is down" in done.stderr, done.stderr)
+        expect_failure(done, REFUSED, "a replica that may still have the data is down")
         primary.call("CLUSTER", "FORGET", lost_id)
         back_up(primary)
 

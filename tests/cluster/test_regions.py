@@ -154,7 +154,7 @@ def test_a_new_home_that_restarts_during_a_switchover_does_not_overwrite_the_for
             """If the kill came before the home had changed, east takes over by itself."""
             if "its newest available copy is in region east" in str(east[0].call("SWIM.STATUS")):
                 east[0].call("CLUSTER", "FAILOVER", "FORCE")
-            return east.primary().call("GET", "key")
+            return east.primaries()[0].call("GET", "key")
 
         equal(wait_until(recover, "east serves", LIMIT_S), "new", "the key")
 
