@@ -27,7 +27,7 @@ metadata:
   labels: {app: valkey}
 spec:
   clusterIP: None
-  # Pods that start have to be found by the others before they are ready.
+  # Pods have to find each other before they are ready.
   publishNotReadyAddresses: true
   selector: {app: valkey}
   ports:
@@ -40,7 +40,7 @@ kind: PodDisruptionBudget
 metadata:
   name: valkey
 spec:
-  # A shard has a primary and one replica: one of them has to stay.
+  # A shard has a primary and one replica, and one of them must keep running.
   maxUnavailable: 1
   selector:
     matchLabels: {app: valkey}
@@ -67,7 +67,7 @@ metadata:
 spec:
   serviceName: valkey
   replicas: 6
-  # All start at once: after an outage a pod may need one with a higher number.
+  # All pods start at once, because after an outage a pod may need one with a higher number.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: valkey}
@@ -76,10 +76,10 @@ spec:
       labels: {app: valkey}
       annotations: {kubectl.kubernetes.io/default-container: valkey}
     spec:
-      # The first process of a namespace is deaf to fatal signals of its own: the server is not the first one here.
+      # The server must not be process 1, or its death may be noticed only when its lease ends.
       shareProcessNamespace: true
-      # A primary hands over (2 s, or 10 s more while its replica is behind), after it has written what preStop waits for. The last
-      # one of a shard moves its data to other shards first: give it the time that your data takes.
+      # After the preStop hook, a primary needs up to 2 s to hand over, and 10 s more if its replica is behind. The last server of
+      # a shard first moves its data to other shards, so allow enough time for your data.
       terminationGracePeriodSeconds: 120
       securityContext:
         runAsNonRoot: true
@@ -90,7 +90,7 @@ spec:
       automountServiceAccountToken: false
       affinity:
         podAntiAffinity:
-          # With fewer than three machines one of them has most voters of a shard.
+          # With fewer than three machines, one of them holds a shard's quorum.
           preferredDuringSchedulingIgnoredDuringExecution:
             - weight: 100
               podAffinityTerm:
@@ -156,7 +156,7 @@ spec:
           lifecycle:
             preStop:
               exec:
-                # A server does not end while it writes its first append-only file, and is asked to only once.
+                # A server refuses to stop while it writes its first append-only file, and Kubernetes asks it only once.
                 command:
                   - timeout
                   - "60"
@@ -174,7 +174,7 @@ spec:
         - name: conf
           configMap: {name: valkey-conf}
         - name: secret
-          # The server's group has to read it; the log's `can be read by others` means this group.
+          # The server reads the secret through its group, which causes the log message `can be read by others`.
           secret: {secretName: valkey-secret, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata:

@@ -102,7 +102,7 @@ def how_to_start_natively(server: Server, deployment: Deployment, program: str) 
         )
     return (
         f"    {program} --nodes-conf {server.address} {primaries[0].address} > nodes.new\n"
-        "Then end it, and put that file in its folder under the name in cluster-config-file (nodes.conf by default).\n"
+        "Then stop it, and put that file in its folder under the name in cluster-config-file (nodes.conf by default).\n"
         "Start it without loadmodule and the swim.* lines, with:\n"
         f"    cluster-enabled yes\n    cluster-node-timeout {NODE_TIMEOUT_MS}"
     )

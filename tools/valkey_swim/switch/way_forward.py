@@ -73,8 +73,8 @@ def restart_replica(replicas: list[Server], has_sentinels: bool, preparation: st
     if has_sentinels:
         lines.append("Stop the Sentinel on its machine first: the server takes that port.")
     if not replicas[0].standalone:
-        lines.append("Before the first one, at every server: CONFIG SET cluster-node-timeout 86400000")
-        lines.append("(else clients forget the restarted replicas)")
+        lines.append("Before you restart the first one, run this on every server: CONFIG SET cluster-node-timeout 86400000")
+        lines.append("Otherwise the restarted replicas are marked as failed, and clients stop using them.")
     return next_step("\n".join([*lines, preparation, f"Replicas that are left: {list_addresses(replicas)}"]))
 
 

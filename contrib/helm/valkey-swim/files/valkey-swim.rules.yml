@@ -1,5 +1,5 @@
-# Alerts on what `valkey-swim metrics` shows (docs/monitoring.md).
-# critical: clients get errors now. warning: act before they do.
+# Alerts for the metrics of `valkey-swim metrics` (docs/monitoring.md).
+# A critical alert means that clients are already getting errors. A warning means that you should act before they do.
 groups:
   - name: valkey-swim
     rules:
@@ -8,21 +8,20 @@ groups:
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "The next failure stops a shard: {{ $labels.reason }}"
+          summary: "A shard would not survive the loss of its primary: {{ $labels.reason }}"
           description: >-
-            The shard of primary {{ $labels.node }} serves, and would not survive the loss of this primary
-            ({{ $labels.reason }}). SWIM.STATUS at any node says what to do. Restart nothing else of this shard before the alert
-            is over.
+            The shard of {{ $labels.node }} is serving, but no replica could take over from that primary. Run SWIM.STATUS on any
+            server to see what to do. Do not restart any other server of this shard until the alert has ended.
 
       - alert: ValkeyShardWithoutPrimary
         expr: max by (shard) (valkey_swim_shard_slots) > 0 unless on (shard) max by (shard) (valkey_swim_primary) == 1
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "Nobody serves the {{ $value }} slots of a shard"
+          summary: "The {{ $value }} slots of a shard are not served"
           description: >-
-            No node of shard {{ $labels.shard }} says that it is primary and may serve. SWIM.STATUS at any node says which servers
-            have to be started, and what helps if they are lost for good.
+            Shard {{ $labels.shard }} has no primary that is serving. Run SWIM.STATUS on any server to see which servers you have to
+            start, and what to do if they are permanently lost.
 
       - alert: ValkeyWritesRefused
         expr: valkey_swim_writes_refused == 1
@@ -31,18 +30,19 @@ groups:
         annotations:
           summary: "{{ $labels.node }} refuses every write: {{ $labels.reason }}"
           description: >-
-            OOM: it has used up its maxmemory and may evict nothing. MISCONF: it could not save its data to its disk.
-            NOREPLICAS: too few replicas are in sync. SWIM.STATUS at any node has the command that helps.
+            OOM means that the primary has reached its maxmemory and cannot evict keys. MISCONF means that it could not save its
+            data. NOREPLICAS means that too few replicas are in sync. MAXCLIENTS means that it accepts no new clients. Run
+            SWIM.STATUS on any server to see what to do.
 
       - alert: ValkeyNodeHalfReached
         expr: max by (protocol) (valkey_swim_unreached_nodes) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} nodes are not reached by {{ $labels.protocol }}"
+          summary: "{{ $value }} servers cannot be reached by {{ $labels.protocol }}"
           description: >-
-            The other protocol reaches them, so a firewall or a container's port mapping lets only one through. SWIM.STATUS at any
-            node names them, and the ports to open.
+            The cluster bus needs both UDP and TCP, but a firewall or a container's port mapping lets only one of them through. Run
+            SWIM.STATUS on any server to see which servers are affected and which ports to open.
 
       - alert: ValkeySlotsUnassigned
         expr: valkey_swim_unassigned_slots > 0
@@ -51,8 +51,8 @@ groups:
         annotations:
           summary: "{{ $value }} slots belong to no shard"
           description: >-
-            Clients get CLUSTERDOWN for the keys in them, by default for all keys. SWIM.STATUS at any node has the command that
-            gives them to who has their keys.
+            Clients get CLUSTERDOWN for the keys in these slots, and by default for all other keys too. Run SWIM.STATUS on any
+            server to get the command that assigns the slots to the server that has their keys.
 
       - alert: ValkeyReplicaNotInSync
         expr: valkey_swim_replica_in_sync == 0
@@ -61,8 +61,9 @@ groups:
         annotations:
           summary: "Replica {{ $labels.node }} is not in sync"
           description: >-
-            It does not get its primary's writes. A first sync of much data may take longer than this alert waits. SWIM.STATUS at any
-            node says what to do if it begins again and again; else the replica's log says what is wrong.
+            The replica is not receiving its primary's writes. The first sync of a large data set can also cause this alert. If the
+            sync keeps restarting, run SWIM.STATUS on any server to see what to do. Otherwise look for the cause in the replica's
+            log.
 
       - alert: ValkeyStandbyLags
         expr: valkey_swim_follow_lag_seconds > 10
@@ -71,8 +72,8 @@ groups:
         annotations:
           summary: "The copy on {{ $labels.node }} is {{ $value }} s old"
           description: >-
-            It follows another cluster, whose newer writes a forced promotion would lose. SWIM.FOLLOW at any server of the standby
-            says what is wrong.
+            This server follows another cluster, and a forced promotion would lose the newer writes of that cluster. Run SWIM.FOLLOW
+            on any server of the standby to see what is wrong.
 
       - alert: ValkeyRegionWithoutCopy
         expr: valkey_swim_region_copy_age_seconds == +Inf
@@ -100,9 +101,10 @@ groups:
         annotations:
           summary: "{{ $labels.node }} keeps losing its lease"
           description: >-
-            While it has none it serves nobody, and clients whose command ran meanwhile are disconnected. Its log says which:
-            "did not run" is a machine that is overloaded, swaps or was suspended; otherwise the other voters of its shard
-            answer too late: look at the network. If it stays so, raise swim.lease-ttl-ms on all nodes.
+            A primary without a lease does not serve, and it disconnects clients whose commands were running when the lease expired.
+            If the server's log says "did not run", its machine is overloaded, is swapping or was suspended. Otherwise the other
+            voters of its shard answer too late, so check the network. If you cannot remove the cause, raise swim.lease-ttl-ms on
+            all servers.
 
       - alert: ValkeyNodeDown
         expr: valkey_swim_up == 0
@@ -111,24 +113,25 @@ groups:
         annotations:
           summary: "{{ $labels.node }} does not answer"
           description: >-
-            Start it. If it runs, `valkey-swim metrics` has printed why it gets no answer (password, TLS, network). If the node is gone
-            for good: CLUSTER FORGET it at any other node.
+            Start the server. If it is running, the output of `valkey-swim metrics` says why it gets no answer, for example because
+            of the password, TLS or the network. If the server is permanently lost, run CLUSTER FORGET with its id on any other
+            server.
 
       - alert: ValkeyNodeWithoutLease
         expr: valkey_swim_lease_left_seconds == 0
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.node }} answers, but takes no part"
+          summary: "{{ $labels.node }} answers, but has no lease"
           description: >-
-            It has no lease: a primary serves nobody then, a replica cannot take over. Its log says what keeps it out. If it says
-            nothing, SWIM.STATUS at any node names the servers of its shard that have to be started.
+            Without a lease, a primary does not serve and a replica cannot take over. Look for the cause in the server's log. If the
+            log shows none, run SWIM.STATUS on any server to see which servers of its shard you have to start.
 
       - alert: ValkeyMetricsMissing
         expr: absent(valkey_swim_up)
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "There are no metrics of the cluster"
+          summary: "The cluster's metrics are missing"
           description: >-
-            None of the other alerts can fire. Start `valkey-swim metrics`, and look at Status, Targets in Prometheus.
+            None of the other alerts can fire. Start `valkey-swim metrics`, and check that Prometheus lists it on its Targets page.
