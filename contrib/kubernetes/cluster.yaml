@@ -76,7 +76,7 @@ spec:
       labels: {app: valkey}
       annotations: {kubectl.kubernetes.io/default-container: valkey}
     spec:
-      # The server must not be process 1, or its death may be noticed only when its lease ends.
+      # This keeps the server from being process 1, which ignores the fatal signals that it sends to itself.
       shareProcessNamespace: true
       # After the preStop hook, a primary needs up to 2 s to hand over, and 10 s more if its replica is behind. The last server of
       # a shard first moves its data to other shards, so allow enough time for your data.
