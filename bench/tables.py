@@ -181,11 +181,7 @@ def servers():
         return [text, *(" / ".join(value(setting) for setting in way) for way in ways)]
 
     def after(what):
-        def times(setting):
-            found = [one[what] for one in setting["failovers"]]
-            return f"{short(min(found))}–{short(max(found))}"
-
-        return times
+        return lambda setting: span([one[what] for one in setting["failovers"]])
 
     sizes = " / ".join(str(run["nodes"]) for run in runs if run["mode"] == "native")
     return table(
