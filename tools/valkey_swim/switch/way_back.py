@@ -29,7 +29,8 @@ def advise_back(deployment: Deployment, program: str) -> Advice:
         return next_step(f"restart an old primary without the module: {old[0].address}\n{how}")
     reminder = " Set cluster-node-timeout back."
     if deployment.servers[0].standalone:
-        reminder = " Run CONFIG REWRITE on each server, or correct replicaof in its file: the primary must not have that line."
+        reminder = (" Run CONFIG REWRITE on each server, or correct replicaof in its file: the primary must not have that line. "
+                    "Enable the service of each Sentinel that you have started, so that it starts after a reboot.")
     return Advice(Outcome.DONE, f"Done: no server runs the module.{reminder} Before another migration, delete nodes.conf.swim* "
                                 "in each server's folder (the names begin with that of cluster-config-file).")
 

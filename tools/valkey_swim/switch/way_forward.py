@@ -7,6 +7,8 @@ from ..topology import NodeLine
 from .deployment import Deployment, Kind, Server, list_addresses
 from .preflight import notes, obstacles
 
+NODE_TIMEOUT_MS = 86_400_000  # The restarted replicas do not answer on the native cluster bus, and must not count as failed.
+
 
 def advise_forward(deployment: Deployment, set_requested: bool, program: str) -> Advice:
     sentinels = deployment.sentinels()
@@ -39,7 +41,8 @@ def advise_forward(deployment: Deployment, set_requested: bool, program: str) ->
         return next_step(f"wait until these replicas have a link, and restart any that gets none: {list_addresses(unlinked)}")
     if advice := move_spare_replica(members[0].nodes):
         return advice
-    return Advice(Outcome.DONE, "Done: every server runs the module, and the cluster serves every slot.")
+    return Advice(Outcome.DONE, "Done: every server runs the module, and the cluster serves every slot.\n"
+                                "You can turn automatic restarts back on.")
 
 
 def lacks_link(member: Server) -> bool:
@@ -69,11 +72,13 @@ def bring_source_back(deployment: Deployment) -> Advice | None:
 
 
 def restart_replica(replicas: list[Server], has_sentinels: bool, preparation: str) -> Advice:
-    lines = [f"restart a replica with the module: {replicas[0].address}"]
+    lines = [f"restart a replica with the module: {replicas[0].address}",
+             "Turn off any automatic restart of the primaries until the migration is complete."]
     if has_sentinels:
-        lines.append("Stop the Sentinel on its machine first: the server takes that port.")
+        lines.append("Stop the Sentinel on its machine first, and disable its service: the server takes that port.")
     if not replicas[0].standalone:
-        lines.append("Before you restart the first one, run this on every server: CONFIG SET cluster-node-timeout 86400000")
+        lines.append("Before you restart the first one, run this on every server: "
+                     f"CONFIG SET cluster-node-timeout {NODE_TIMEOUT_MS}")
         lines.append("Otherwise the restarted replicas are marked as failed, and clients stop using them.")
     return next_step("\n".join([*lines, preparation, f"Replicas that are left: {list_addresses(replicas)}"]))
 
@@ -81,6 +86,7 @@ def restart_replica(replicas: list[Server], has_sentinels: bool, preparation: st
 def stop_sentinels(deployment: Deployment) -> Advice:
     return next_step(
         f"stop the Sentinels that are left, one by one: {', '.join(sentinel.address for sentinel in deployment.sentinels())}\n"
+        "Also disable their services, or they compete for the Sentinel port after a reboot.\n"
         f"Where one has no server beside it, start an arbiter in its place:\n{arbiter_configuration(deployment)}"
     )
 
