@@ -156,5 +156,13 @@ def test_the_reference_has_every_command_and_file():
     equal([pattern for pattern in patterns if not re.search(pattern, reference)], [], "what the reference lacks")
 
 
+def test_the_manual_explains_every_cause():
+    source = (ROOT / "src/core/status/verdict.cpp").read_text().partition("causes = {")[2].partition("}")[0]
+    section = (ROOT / "docs/monitoring.md").read_text().partition("### Causes\n")[2].partition("\n#")[0]
+    first_column = " ".join(re.findall(r"^\|(.*?)\|", section, re.M))
+    explained = {"none", *re.findall(r"`(.*?)`", first_column)}
+    equal(explained, set(re.findall(r'"(.*?)"', source)), "the causes in the manual")
+
+
 if __name__ == "__main__":
     main()
