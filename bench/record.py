@@ -63,6 +63,7 @@ COMMANDS = {
     "hot_profile_set": "bench/hot_profile.py --seconds 1 --only GET,SET,MSET,BLPOP,PUBLISH,EVAL --set",
     "idle": "bench/idle.py --sizes 6,30 --idle 30 --settle 32 --profile",
     "reshard_profile": "bench/reshard_profile.py",
+    "regions_profile": "bench/regions_profile.py",
     "simulated_loss": f"{SIMULATE} --nodes 10000 --loss 0.05 --kill 10 --seconds 60",
     "simulated_kills": f"{SIMULATE} --nodes 1000 --seconds 12 --leases --kill-primaries 499",
     "simulated_split": f"{SIMULATE} --nodes 1000 --split --seconds 80",

@@ -295,6 +295,23 @@ def regions() -> str:
     )  # fmt: skip
 
 
+def regions_profile() -> str:
+    measured = results("regions_profile")
+
+    def row(text: str, part: str, key: str, suffix: str = "") -> list[str]:
+        values = measured[part]
+        return [text, *(f"{values[kind][key]} / {values[f'{kind}_remote{suffix}'][key]}" for kind in ("native", "module"))]
+
+    return table(
+        ["µs per write, without / with remote replicas", "native, with `WAIT 1`", "valkey-swim"],
+        row("median latency", "us", "latency"),
+        row("the same, while the relay is suspended", "us", "latency", "_relay_suspended"),
+        row("CPU time of the relay", "us", "relay"),
+        row("CPU time of the primary", "us", "primary"),
+        *(row(f"of which in {text}", "primary_code_us", owner) for owner, text in OWNERS.items()),
+    )
+
+
 def rolling() -> str:
     def row(run: dict) -> list[str]:
         kind = "a set of three" if run["kind"] == "set" else "two shards of two"
@@ -428,7 +445,7 @@ PAGES = {
         failover, sidecar, kills, leases, sentinel, commands, confirmed, durability, switch, standby, regions, rolling, platforms,
         backups, shared_configuration, servers, sizes, faults, large_clusters, shard_log,
     ),
-    ROOT / "bench/profiles.md": (alone, pipelined, idle, reshard),
+    ROOT / "bench/profiles.md": (alone, pipelined, idle, reshard, regions_profile),
 }  # fmt: skip
 
 

@@ -97,7 +97,7 @@ class TwoRegions(Cluster):
         self._directions = [(self.east.place, self.west.place), (self.west.place, self.east.place)]
         arguments = ["wan", str(self.west.place.holder.pid), f"{ROUND_TRIP_MS / 2}-{ROUND_TRIP_MS / 2}", "wan"]
         command = [*self.east.place.entering, sys.executable, relay.__file__, *arguments]
-        self._relay = spawn(command, self.folder / "relay.log", self.folder)
+        self.relay = spawn(command, self.folder / "relay.log", self.folder)
         wait_until(lambda: "wan:" in self.west.place.inside("ip", "-o", "link"), "the link exists")
         for here, there in self._directions:
             # With the same hardware address at both ends, no packet has to wait for ARP.
@@ -106,7 +106,7 @@ class TwoRegions(Cluster):
 
     def end(self):
         super().end()
-        for process in (self._relay, self.east.place.holder, self.west.place.holder):
+        for process in (self.relay, self.east.place.holder, self.west.place.holder):
             process.kill()
             process.wait()
 
