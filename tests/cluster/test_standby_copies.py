@@ -6,11 +6,11 @@ import shutil
 import pytest
 
 from expect import HOST
-from harness import check, equal, load_keys, main, missing_keys, wait_until
+from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
-from test_follow import command_takeover
+from test_follow import ON_DISK, command_takeover, follow, follows, list_of
 from test_newest_copy import shut_down
-from test_standby import KEYS, key_counts, native_source, source_cluster, standby_of, wait_until_in_step
+from test_standby import KEYS, key_counts, move_slots, native_source, source_cluster, standby_of, wait_until_in_step
 from test_standby_disasters import filled_native_source, primary_with_replicas, says
 
 pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
@@ -64,7 +64,9 @@ def is_follower(server):
 def replace_follower_by_outdated_replica(config=None):
     """The source restarts and is lost. Returns its keys, the killed follower that has them all, and the new follower."""
     source = filled_native_source(1, APPEND_ONLY)
-    _, follower, replicas = shard_of(source, 3, config)
+    standby, follower, replicas = shard_of(source, 3, config)
+    if config == APPEND_ONLY:
+        standby.wait_on_disk()
     shut_down(replicas[0])
     replicas[1].call("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")  # It still votes, but cannot sync again.
     write_to_a_restarted_source(source, follower)
@@ -233,6 +235,57 @@ def test_a_follower_that_restarts_empty_asks_its_replicas_before_it_copies_an_em
     says(follower, "may have restarted without its data")
     equal(key_counts(replicas), [KEYS], "the keys of the replicas")
     equal(source[0].fields("INFO", "stats")["sync_full"], "0", "full syncs from the empty source")
+
+
+def reassign_a_follower():
+    """Returns the source's primaries, its keys and the standby, as soon as a follower has changed to a new shard.
+
+    The two servers of the standby copy the first shard one after the other, so neither becomes the other's replica.
+    """
+    source, (new,) = source_cluster(1), Cluster(1).start()
+    standby = Cluster(2, config=ON_DISK | {"swim.follow": list_of(source)})
+    for server in standby:
+        server.start()
+        wait_until(lambda: follows(server, source[0]) and server.call("DBSIZE") == KEYS, f"{server} has a copy", 60)
+        server.runs_longer_than(1, "it has recorded its source")
+        shut_down(server)
+    new.call("CLUSTER", "MEET", *source[0].address)
+    move_slots(source[0], new)
+    standby.start()
+    wait_until(lambda: any(follows(server, new) for server in standby), "a server follows the new shard", 60, every_s=0.01)
+    return [source[0], new], source.keys, standby
+
+
+def restart_without_source(standby, primaries):
+    for server in standby:
+        server.save()
+    standby.kill([*standby, *primaries])
+    standby.start()
+
+
+@pytest.mark.also_on("8.0")
+def test_a_standby_is_ready_only_when_a_reassigned_follower_has_recorded_its_source():
+    primaries, keys, standby = reassign_a_follower()
+    wait_until(lambda: follow(standby[0])["state"] == "ready", "the standby is ready", 60, every_s=0.01)
+    restart_without_source(standby, primaries)
+    wait_until(lambda: command_takeover(standby[0], "FORCE").startswith("OK"), "the forced promotion succeeds", 60)
+    standby.wait_ok()
+    equal(missing_keys(standby.addresses, keys), [], "keys that are lost")
+
+
+@pytest.mark.also_on("8.0")
+def test_a_follower_that_stops_before_it_has_recorded_its_new_source_keeps_its_keys():
+    primaries, _, standby = reassign_a_follower()
+    counts = key_counts(primaries)
+    restart_without_source(standby, primaries)
+
+    def is_decided():
+        reply = command_takeover(standby[0], "FORCE")
+        return reply.startswith("OK") or "no server that can take over has a copy" in reply
+
+    wait_until(is_decided, "the forced promotion has taken the slots that it can", 60)
+    standby[0].runs_longer_than(3, "a server with the same data would have become a replica")
+    equal(key_counts(standby), counts, "the keys of the two shards")
 
 
 if __name__ == "__main__":

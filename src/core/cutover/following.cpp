@@ -1,5 +1,6 @@
 #include "core/cutover/following.hpp"
 
+#include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 
 namespace vswim::core::cutover {
@@ -9,6 +10,12 @@ namespace {
 std::optional<ServerAddress> recorded_primary(const LocalNode& local) {
   const auto* record = source_record(local);
   return record != nullptr && record->followed ? std::optional(record->followed->primary) : std::nullopt;
+}
+
+// A follower that changes to another shard of the source may stop after the sync, before it has recorded that shard.
+bool has_data_of_another_shard(const LocalNode& local, const FollowedShard& recorded) {
+  const auto keys = local.engine.report.keys;
+  return keys > 0 && count_keys(local, ~recorded.slots) == keys;
 }
 
 }  // namespace
@@ -212,8 +219,9 @@ bool Following::has_to_choose_primary() const {
 std::optional<FollowedShard> Following::last_followed() const {
   if (const auto* shard = followed_shard()) return FollowedShard{shard->primary, shard->slots};
   const auto* record = source_record(local_);
-  if (record != nullptr) return record->followed;
-  return topology() == nullptr && engine_.keys > 0 ? published_source(local_) : std::nullopt;
+  if (record == nullptr && (topology() != nullptr || engine_.keys == 0)) return std::nullopt;
+  const auto recorded = record != nullptr ? record->followed : published_source(local_);
+  return recorded && has_data_of_another_shard(local_, *recorded) ? std::nullopt : recorded;
 }
 
 const source::Topology* Following::topology() const {

@@ -100,9 +100,11 @@ void Takeover::add_follower_state(const FollowedShard& followed, Report& report)
   if (!machine_.is_idle() && !machine_.has_final_copy() && !refusal.empty()) report.error = refusal;
   if (machine_.is_idle()) {
     report.loss = refusal.empty() ? uses_.configuration.obstacle() : refusal;
-    // Without that record it could not take over after a restart.
-    if (report.loss.empty() && report.is_linked &&
-        (source_record(local_) == nullptr || !source_record(local_)->followed))
+    // Without that record it could not take over after a restart. The record may still be of a shard that it followed before.
+    const auto* record = source_record(local_);
+    const bool is_recorded =
+        record != nullptr && record->followed && record->followed->slots == followed.slots;
+    if (report.loss.empty() && report.is_linked && !is_recorded)
       report.loss =
           "the follower of " + report.primary + " has not yet recorded its source in its shard's log";
   }
