@@ -198,6 +198,8 @@ bool Nemesis::log_survives_without(NodeIndex index) {
     const bool has_it = installed[voter.node] == newest.epoch.value;
     others += has_it && voter.node != cluster_->node(index).id() ? 1 : 0;
   }
+  // After a failover, the only vote is about to move to the new primary.
+  if (votes == 1 && cluster_->serves(index)) return false;
   return others >= shard_log::majority_of(votes);
 }
 

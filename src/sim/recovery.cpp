@@ -99,11 +99,28 @@ bool majority_of(const shard_log::Configuration& configuration, const std::set<V
   return voters == 0 || (reached >= voters / 2 + 1 && leaders > 0);
 }
 
+std::string register_text(const Node& node, std::string_view key) {
+  const auto found = node.shard_registers().find(std::string(key));
+  return found == node.shard_registers().end() ? "" : found->second.value.value_or("");
+}
+
+core::DataVersion version_of_data(const Node& node, const core::EngineReport& report) {
+  return node.engine().as_loaded() ? report.loaded : report.version;
+}
+
 bool has_missed_writes(const Node& node, const core::EngineReport& report) {
-  const auto served = node.shard_registers().find(std::string(core::served_key));
-  if (served == node.shard_registers().end()) return false;
-  const auto version = core::parse_version(served->second.value.value_or(""));
-  return version && supersedes(*version, node.engine().as_loaded() ? report.loaded : report.version);
+  const auto version = core::parse_version(register_text(node, core::served_key));
+  return version && supersedes(*version, version_of_data(node, report));
+}
+
+// A replica that was removed from the in-sync list may have all writes up to the position that the log has recorded for it.
+std::set<NodeId> former_holders_ahead_of(const Node& node, const core::EngineReport& report) {
+  std::set<NodeId> ahead;
+  for (const auto& [holder, last_write] :
+       core::parse_former_holders(register_text(node, core::former_holders_key))) {
+    if (!has_reached(version_of_data(node, report), last_write)) ahead.insert(holder);
+  }
+  return ahead;
 }
 
 bool leads_among(const shard_log::Configuration& configuration, const std::set<VoterUuid>& seats) {
@@ -178,6 +195,7 @@ bool Recovery::awaits_confirmed(const Nodes& nodes, NodeIndex index) {
   if (node.core().keeps_confirmed()) return false;
   auto holders = cluster_->oracle().named_in_sync(node.provider().shard_id());
   holders.merge(node.in_sync().nodes);  // the log went on without a primary to tell it
+  holders.merge(former_holders_ahead_of(node, node.engine().report(cluster_->now())));
   return std::ranges::any_of(holders, [&](const NodeId& other) {
     return other != node.id() && std::ranges::none_of(nodes, [&](NodeIndex healthy) {
              return cluster_->node(healthy).id() == other;
