@@ -180,6 +180,10 @@ void Founder::name_first_primary() {
     }
   } else if (await_lost_successor()) {
     return;
+  } else if (copy_.owner() && *copy_.owner() != local_.shard()) {
+    // A forgotten server keeps its copy of its former shard, where clients may delete these keys.
+    if (const auto kept = with_keys(local_, SlotSet().set()); kept.any() && VSWIM_RULE(forgotten_leftovers))
+      inherited.push_back(leftover_write(local_, kept));
   }
   uses_.restart.propose_self(std::move(inherited));
 }

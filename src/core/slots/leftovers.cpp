@@ -1,6 +1,7 @@
 #include "core/slots/leftovers.hpp"
 
 #include <algorithm>
+#include <functional>
 
 #include "base/mutation.hpp"
 #include "core/failover/kinship.hpp"
@@ -40,7 +41,12 @@ bool Leftovers::claim_ceded_slots() {
 }
 
 void Leftovers::tick() {
-  if (!local_.primary_here || settings_.region.empty() || !operations_.may_follow(write_)) return;
+  if (!local_.primary_here || !operations_.may_follow(write_)) return;
+  if (settings_.region.empty()) {  // Only a forgotten server has leftover keys then.
+    const SlotSet in_use = slots_where(local_, log_.leftover(), std::not_fn(is_unused));
+    if (in_use.any()) write({leftover_write(local_, log_.leftover() & ~in_use)});
+    return;
+  }
   if (claim_ceded_slots()) return;
   const SlotSet open = log_.slots().where(moves_key_by_key), unused = log_.slots().where(is_unused);
   SlotSet leftover = log_.leftover() & unused, being_taken;
@@ -75,8 +81,9 @@ std::string refusal_for_leftovers(const LocalNode& local, Slot slot) {
   const bool has_leftovers = local.table.leftover[slot] && local.counts.keys[slot] > 0;
   if (!has_leftovers || !local.owner_of(slot) || !VSWIM_RULE(region_leftover_refusal)) return "";
   return "ERR Slot " + std::to_string(slot) +
-         " has keys here that a promotion has left behind, and clients may have deleted them since. Move or "
-         "delete them first, as SWIM.STATUS shows";
+         " has keys here that a promotion has left behind, or that this server kept when it was forgotten. "
+         "Clients may have deleted them since, so first move them to the slot's owner, or delete them with "
+         "CLUSTER FLUSHSLOT";
 }
 
 }  // namespace vswim::core

@@ -216,7 +216,8 @@ bool is_left_out(const Components& c, const Cluster& cluster, const Shard& shard
 }
 
 std::string left_out_warning(const Cluster& cluster, const Shard& shard, const Node& node) {
-  const bool accepts_flush = node.facts->lease_ms > 0 && shard.nodes.size() == 1;
+  const bool accepts_flush = node.facts->lease_ms > 0 && shard.nodes.size() == 1 &&
+                             node.facts->replicas_needed == 0 && node.facts->refusal.empty();
   return node.address + " serves nothing, because it has keys that are not the " +
          (cluster.policy.has_one_shard ? "set" : "cluster") + "'s; it becomes a replica if you " +
          (accepts_flush ? "delete them with FLUSHALL, or if you " : "") + "start it with an empty folder";

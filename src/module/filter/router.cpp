@@ -272,8 +272,7 @@ Verdict Router::judge_keys(const Call& call, KeySlots keys, Instant now) {
   if (call.command.special == Special::migrate && !keys.cross &&
       core::may_migrate_leftovers(table_, slot, now)) {
     if (find_migrate_option(call.arguments, "replace") >= call.arguments.count) return {};
-    return {Decision::clusterdown,
-            "ERR REPLACE would overwrite newer values with keys that a promotion has left behind"};
+    return {Decision::clusterdown, "ERR REPLACE would overwrite newer values with leftover keys"};
   }
   const core::RouteQuery query = query_on(call, slot);
   // Since 9.0 the keys of a transaction are looked for when EXEC comes.

@@ -1,0 +1,58 @@
+#!/usr/bin/python3
+"""A running replica is removed with CLUSTER FORGET by mistake, and added again with CLUSTER MEET."""
+import pytest
+
+from harness import Cluster, check, equal, main, wait_until
+from resp import tag_of
+from test_routine_operations import ready_set
+
+pytestmark = pytest.mark.module_only("a native replica keeps replicating when it is forgotten")
+
+KEY = f"{{{tag_of(0)}}}key"
+
+
+def forget_and_meet(primary, replica, node_id):
+    primary.call("CLUSTER", "FORGET", node_id)
+    wait_until(lambda: replica.replication().get("master_link_status") != "up", "the replica has left", 60)
+    wait_until(lambda: primary.call("CLUSTER", "MEET", *replica.address), "it has joined again", 90)
+
+
+def test_a_reshard_to_a_forgotten_replica_does_not_bring_back_deleted_keys():
+    cluster = Cluster(3).start()
+    primary, forgotten, _ = cluster
+    cluster.create_small([primary], [(replica, primary) for replica in cluster[1:]])
+    primary.call("SET", KEY, "deleted later")
+    cluster.wait_replicated()
+    forget_and_meet(primary, forgotten, forgotten.id())
+    wait_until(lambda: forgotten.role() == "master" and "master" in primary.nodes()[forgotten.id()].flags, "it is a primary")
+    cluster.wait_ok()
+    primary.call("DEL", KEY)
+
+    def reshard():
+        return primary.cli("--cluster", "reshard", f"{primary.host}:{primary.port}", "--cluster-from", primary.id(),
+                           "--cluster-to", forgotten.id(), "--cluster-slots", 1, "--cluster-yes")
+
+    wait_until(lambda: "kept when it was forgotten" in reshard().stdout, "the reshard is refused")
+    equal(primary.call("GET", KEY), None, "the key after the refused reshard")
+    forgotten.call("CLUSTER", "FLUSHSLOT", 0)
+    equal(reshard().returncode, 0, "the exit code of the reshard after the advised command")
+    equal(forgotten.call("GET", KEY), None, "the key after the reshard")
+
+
+@pytest.mark.parametrize("setting", ["swim.min-sync-replicas", "min-replicas-to-write"])
+def test_the_status_does_not_advise_a_flush_that_would_be_refused(setting):
+    data = ready_set()
+    primary, (forgotten, _) = data.primary(), data.replicas()
+    wait_until(lambda: forgotten.call("DBSIZE") == 1, "the replica has the key")
+    forgotten.call("CONFIG", "SET", setting, 1)
+    forget_and_meet(primary, forgotten, forgotten.call("SWIM.CLUSTER", "MYID"))
+
+    def advice():
+        return [line for line in primary.call("SWIM.STATUS") if "keys that are not the set's" in line]
+
+    (line,) = wait_until(advice, "the status names the server", 60)
+    check("FLUSHALL" not in line and "empty folder" in line, line)
+
+
+if __name__ == "__main__":
+    main()
