@@ -79,6 +79,7 @@ void Provider::State::on_drop_answer(Instant now, std::uint64_t request, contrac
   }
   swim->forget(now, done.victim);
   view_dirty = members_dirty = true;
+  save_members(now, true);  // Otherwise a crash right afterwards would undo what the reply confirms.
   complete(done.ticket, contract::Outcome::ok);
 }
 

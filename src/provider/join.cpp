@@ -235,8 +235,9 @@ void Provider::State::on_join_answer(Instant now, const Address& peer, const wir
   // A member that lacks this node's tombstone may be on a side that is about to be forgotten too (strangers.cpp).
   if (answer.cluster == forgotten_by.cluster && now < forgotten_by.at + tombstone_delay &&
       answer.join_min == JoinNumber{} && VSWIM_RULE(forgotten_rejoins_informed))
-    return end_join(
-        false, "that node has not heard yet that this one was forgotten: try again, or meet another node");
+    return end_join(false,
+                    "the forgotten server can rejoin only through a member that knows of the FORGET: meet "
+                    "another member, or try again in a minute");
   if (!join->datagrams_pass && answer.checks_paths) {  // asked again, with the answer, until one passes
     join->ask_again = std::min(join->deadline, now + ask_interval);
     return;
