@@ -106,8 +106,13 @@ std::string remedy_of_unowned(const Cluster& cluster) {
   if (is_alone_with_keys && (cluster.forms_with > 0 || !cluster.set_waits.empty()))
     return "if the other servers have forgotten this one, start it with an empty folder; otherwise: " +
            way_to_assign(cluster);
-  const bool may_be_replaced =
-      cluster.policy.can_be_demoted && std::ranges::any_of(cluster.shards, keeps_only_keys);
+  // A cluster that forms itself does not do so a second time after it has given up its slots.
+  std::size_t servers = 0;
+  for (const auto& shard : cluster.shards) servers += shard.nodes.size();
+  const bool could_have_formed =
+      cluster.forms_with > 0 && servers >= cluster.forms_with && cluster.silent().empty();
+  const bool may_be_replaced = cluster.policy.can_be_demoted &&
+                               (could_have_formed || std::ranges::any_of(cluster.shards, keeps_only_keys));
   return (may_be_replaced ? "if a standby has taken over, assign no slots here, and make this cluster follow "
                             "it with SWIM.FOLLOW DEMOTE. Otherwise "
                           : "") +

@@ -329,9 +329,11 @@ TEST_CASE("servers that wait for a cluster are told how they get one, and get no
     return remedy(cluster, verdict.findings[0]);
   };
   CHECK(advice() == "assign them to a server: valkey-cli -h 10.0.0.1 -p 6379 CLUSTER ADDSLOTSRANGE 0 16383");
-  cluster.forms_with = 4;
+  cluster.forms_with = 7;
   CHECK(advice() ==
-        "the slots are assigned as soon as 4 servers see each other: start those that are missing");
+        "the slots are assigned as soon as 7 servers see each other: start those that are missing");
+  cluster.forms_with = 4;  // It has enough servers, so it may have formed before.
+  CHECK(advice().starts_with("if a standby has taken over"));
   cluster.forms_with = 0;
   cluster.shards.resize(1);
   cluster.shards[0].nodes.resize(1);
