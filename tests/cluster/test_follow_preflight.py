@@ -88,6 +88,16 @@ def test_a_sentinel_that_watches_another_primary_is_not_stopped():
     switch(primary, f"swim.sentinel-port {sentinel.port}", 1)
 
 
+def test_servers_that_announce_a_host_name_get_the_ports_of_their_machines_sentinels():
+    primary, _ = plain_servers(2, {"replica-announce-ip": "localhost"})
+    sentinels = [StockSentinel(primary.folder.parent, f"sentinel{number}", native=True) for number in range(2)]
+    for sentinel in sentinels:
+        sentinel.watch(primary)
+    wait_until(lambda: primary.call("PUBSUB", "NUMSUB", "__sentinel__:hello")[1] == 2, "both Sentinels have subscribed")
+    told = switch(primary, "Next: restart a replica", 1)
+    check(all(f"swim.sentinel-port {sentinel.port}" in told for sentinel in sentinels), told)
+
+
 def test_passwords_and_protected_mode_are_in_the_configuration():
     primary, replica = plain_servers(2, {"protected-mode": "yes"})
     replica.call("CONFIG", "SET", "masterauth", "hunter2")

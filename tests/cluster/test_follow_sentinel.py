@@ -144,6 +144,7 @@ def back(servers, beside, application, primary):
     switch(primary, f"old primary without the module: {HOST}:{primary.port}", 1, "--back", "--takeover")
     application.goes_on("handed back")
     heir = wait_until(lambda: [r for r in replicas if r.role() == "master"], "a primary")[0]  # Sentinels end connections
+    switch(heir, f"old primary without the module: {HOST}:{primary.port}", 1, "--back")  # Only the Sentinels still know it.
     restart_plain(primary, heir, beside[primary])
     wait_named(beside.values(), heir)
     wait_until(lambda: all(follows(s, heir) for s in servers[:-1] if s is not heir), f"all follow {heir}", 60)

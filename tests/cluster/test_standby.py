@@ -10,7 +10,7 @@ import pytest
 from harness import Cluster, check, equal, load_keys, main, missing_keys, wait_until
 from lifecycle_operator import attempt
 from resp import SLOTS
-from test_follow import ON_DISK, command_takeover, follow, follows, list_of, restart_with_module, syncs, wait_ready
+from test_follow import ON_DISK, command_takeover, follow, follows, list_of, restart_with_module, switch, syncs, wait_ready
 from test_metrics import Metrics, name_of
 from test_newest_copy import shut_down
 
@@ -121,6 +121,15 @@ def test_a_spare_server_follows_a_new_shard():
     source.kill([*source, new])
     promote_by_force(standby)
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+
+
+def test_the_switch_tool_does_not_take_a_standby_for_a_migration():
+    source = source_cluster(1, replicas=1)
+    standby = standby_of(source, 2)
+    source.wait_replicated()
+    told = switch(standby[0], "Done: every server runs the module", 0)
+    check("belong to a standby" in told and "--takeover" not in told, told)
+    switch(standby[0], f"restart a replica without the module: {source[1].host}:{source[1].port}", 1, "--back")
 
 
 def test_a_repeated_promotion_reports_the_loss_if_the_first_reply_was_interrupted():

@@ -63,7 +63,7 @@ def advise(deployment: Deployment, options: argparse.Namespace, program: str) ->
 
 
 def guide(options: argparse.Namespace, access: Access, program: str) -> Outcome:
-    deployment = survey(options.servers, access)
+    deployment = survey(options.servers, access, options.back)
     if not deployment.answering():
         headline = "no server can be examined" if deployment.of_kind(Kind.REFUSING) else "nobody answers"
         print(f"{headline}: " + "; ".join(f"{server.address}: {server.problem}" for server in deployment.servers))
@@ -72,10 +72,14 @@ def guide(options: argparse.Namespace, access: Access, program: str) -> Outcome:
         print(nodes_conf(options.nodes_conf, deployment))
         return Outcome.DONE
     if options.takeover:
-        print(hand_back(deployment, access, program) if options.back else take_over(deployment, access), flush=True)
-        deployment = survey([server.address for server in deployment.answering()], access)
+        print(hand_back(deployment.without_standbys(), access, program) if options.back else take_over(deployment, access),
+              flush=True)
+        deployment = survey([server.address for server in deployment.answering()], access, options.back)
+    standby, deployment = deployment.standby_servers(), deployment.without_standbys()
     for server in deployment.servers:
         print(f"{server.address:24} {server.kind.value}{': ' + server.problem if server.problem else ''}")
+    if standby:
+        print(f"note: these servers belong to a standby, and are left out (see docs/standby.md): {list_addresses(standby)}")
     advice = advise(deployment, options, program)
     print(advice.text)
     return advice.outcome

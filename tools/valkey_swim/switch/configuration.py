@@ -12,8 +12,9 @@ def indented(lines: Iterable[str]) -> str:
     return "\n".join(f"    {line}" for line in lines)
 
 
-def host_of(address: str) -> str:
-    return split_address(address)[0]
+def shares_machine(one: Server | Sentinel, server: Server) -> bool:
+    """One of them may announce a host name, and the other an IP address."""
+    return one.ip == server.ip or split_address(one.address)[0] == split_address(server.address)[0]
 
 
 def is_name(host: str) -> bool:
@@ -44,10 +45,9 @@ def common_lines(deployment: Deployment, as_set: bool) -> Iterator[str]:
 
 def sentinel_beside(server: Server, deployment: Deployment) -> Sentinel | None:
     """Several servers on one machine take its Sentinels in order, beginning with the replicas."""
-    host = host_of(server.address)
-    servers = [other for other in deployment.of_kind(Kind.NATIVE_REPLICA) + deployment.of_kind(Kind.NATIVE_PRIMARY)
-               if host_of(other.address) == host]
-    sentinels = [sentinel for sentinel in deployment.sentinels() if host_of(sentinel.address) == host]
+    natives = deployment.of_kind(Kind.NATIVE_REPLICA) + deployment.of_kind(Kind.NATIVE_PRIMARY)
+    servers = [other for other in natives if shares_machine(other, server)]
+    sentinels = [sentinel for sentinel in deployment.sentinels() if shares_machine(sentinel, server)]
     return next((sentinel for other, sentinel in zip(servers, sentinels) if other is server), None)
 
 

@@ -49,11 +49,13 @@ class Sentinel:
     address: str  # This is the one that it announces.
     name: str  # It watches the deployment's primary under this name.
     problem: str = ""  # It says why the fields below are unknown.
+    ip: str = ""  # It was reached at this IP address.
     needs_password: bool = False
     listens_on: str = ""  # It is empty unless the Sentinel announces another port.
     users: list[str] = dataclasses.field(default_factory=list)  # These are its ACL users, apart from the default one.
     primary_host: str = ""
     other_names: list[str] = dataclasses.field(default_factory=list)
+    replicas: list[str] = dataclasses.field(default_factory=list)  # These include a former primary that is down.
 
 
 @dataclasses.dataclass
@@ -62,6 +64,7 @@ class Server:
     kind: Kind = Kind.SILENT
     problem: str = ""  # It says why the server could not be examined.
     run_id: str = ""
+    ip: str = ""  # It was reached at this IP address.
     aliases: set[str] = dataclasses.field(default_factory=set)  # It was also found at these addresses.
     standalone: bool = False  # Its clients do not use the cluster protocol.
     replication: dict[str, str] = dataclasses.field(default_factory=dict)  # INFO replication
@@ -85,6 +88,10 @@ class Server:
     @property
     def shard_id(self) -> str:
         return self.native.shard_id if self.native else ""
+
+    @property
+    def node_id(self) -> str:
+        return next((node.id for node in self.nodes if "myself" in node.flags), "")
 
     @property
     def has_slots(self) -> bool:
@@ -137,6 +144,20 @@ class Deployment:
     def serving(self) -> list[Server]:
         """Returns the primaries that run the module and have slots."""
         return [server for server in self.of_kind(Kind.MEMBER) if server.has_slots]
+
+    def standby_servers(self) -> list[Server]:
+        """Returns the servers of other clusters that follow primaries with the module. They take no part in a migration."""
+        serving = {address for server in self.serving() for address in server.aliases}
+        own_nodes = {node.id for server in self.serving() for node in server.nodes}
+        followers = [server for server in self.of_kind(Kind.FOLLOWER) if server.node_id not in own_nodes
+                     and any(shard["primary"] in serving for shard in server.follow_report["shards"])]
+        addresses = {node.address for server in followers for node in server.nodes if node.id not in own_nodes}
+        return [server for server in self.servers if server in followers
+                or server.kind in (Kind.ARBITER, Kind.SILENT, Kind.REFUSING) and server.aliases & addresses]
+
+    def without_standbys(self) -> Deployment:
+        standby = {server.address for server in self.standby_servers()}
+        return Deployment([server for server in self.servers if server.address not in standby])
 
     def successors_of(self, primary: Server) -> list[Server]:
         """Returns the native servers that have the primary's data. One that has already taken over comes first."""

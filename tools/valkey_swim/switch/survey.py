@@ -37,8 +37,11 @@ def needs_password(address: str, access: Access) -> bool:
     return False
 
 
-def survey(addresses: list[str], access: Access) -> Deployment:
-    """Examines these servers, and all that can be found through them."""
+def survey(addresses: list[str], access: Access, goes_back: bool) -> Deployment:
+    """Examines these servers, and all that can be found through them.
+
+    A set's primary that has handed back is known only to the Sentinels. Before a migration, they may list servers that are long gone.
+    """
     found: dict[str, Server] = {}
     waiting = collections.deque(addresses)
     while waiting:
@@ -53,6 +56,8 @@ def survey(addresses: list[str], access: Access) -> Deployment:
             server.problem, server.native = str(problem), None
             server.kind = Kind.REFUSING if isinstance(problem, ErrorReply) else Kind.SILENT
         waiting += server.neighbours
+        if goes_back:
+            waiting += [replica for sentinel in server.sentinels for replica in sentinel.replicas]
     deployment = Deployment(sorted(without_aliases(list(found.values())), key=lambda server: server.address))
     for server in deployment.servers:
         if server.native:
@@ -73,7 +78,7 @@ def examine(server: Server, connection: Connection, access: Access) -> None:
     """Fills in the server's fields, and raises a Failure if the server does not answer, or refuses a command."""
     server.replication = connection.fields("INFO", "replication")
     info = connection.fields("INFO", "server")
-    server.run_id = info.get("run_id", "")
+    server.run_id, server.ip = info.get("run_id", ""), connection.raw_socket().getpeername()[0]
     server.standalone = connection.fields("INFO", "cluster").get("cluster_enabled") != "1"
     if "role" not in server.replication:
         raise Failure("this is a Sentinel: name a server that it watches")
@@ -99,6 +104,7 @@ def visit(sentinel: Sentinel, access: Access) -> Sentinel:
     try:
         sentinel.needs_password = needs_password(sentinel.address, access)
         with connect(sentinel.address, sentinel_access(access) if sentinel.needs_password else Access(tls=access.tls)) as link:
+            sentinel.ip = link.raw_socket().getpeername()[0]
             examine_sentinel(sentinel, link)
     except Failure as problem:
         sentinel.problem = str(problem)

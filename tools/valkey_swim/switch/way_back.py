@@ -21,16 +21,18 @@ def advise_back(deployment: Deployment, program: str) -> Advice:
     if step := step_before_handing_back(deployment, program):
         return next_step(step)
     if primaries := deployment.serving():
+        risk = " Otherwise a later restart would make it accept writes that are then lost." if primaries[0].standalone else ""
         return next_step(f"hand the slots back. {program} --back --takeover {primaries[0].address}\n"
-                         "First remove the module from the configuration of these primaries. If one of a set is restarted with "
-                         "the module afterwards, it accepts writes that are then lost.")
+                         f"First remove the module from the configuration file of each primary, but leave it running.{risk}")
     if old := deployment.of_kind(Kind.SILENT):
         how = how_to_start_natively(old[0], deployment, program)
         return next_step(f"restart an old primary without the module: {old[0].address}\n{how}")
     reminder = " Set cluster-node-timeout back."
     if deployment.servers[0].standalone:
-        reminder = (" Run CONFIG REWRITE on each server, or correct replicaof in its file: the primary must not have that line. "
-                    "Enable the service of each Sentinel that you have started, so that it starts after a reboot.")
+        reminder = " Run CONFIG REWRITE on each server, or correct replicaof in its file: the primary must not have that line. "
+        reminder += ("Enable the service of each Sentinel, so that it starts after a reboot." if deployment.sentinels() else
+                     "If the old primary is missing from the list above, it has closed its port: restart it as a replica without "
+                     "the module.")
     return Advice(Outcome.DONE, f"Done: no server runs the module.{reminder} Before another migration, delete nodes.conf.swim* "
                                 "in each server's folder (the names begin with that of cluster-config-file).")
 
@@ -75,6 +77,8 @@ def step_before_handing_back(deployment: Deployment, program: str) -> str | None
         return f"restart a replica without the module: {replicas[0].address}\n{how}{note}\nnote: {MANAGED_VALUES}"
     serving = deployment.serving()
     if idle := [server for server in deployment.of_kind(Kind.MEMBER, Kind.ARBITER) if server not in serving]:
+        if not idle[0].standalone:
+            return f"shut down the servers without slots one by one: {list_addresses(idle)}"
         return f"shut down the arbiters one by one, and start a Sentinel on each sentinel port: {list_addresses(idle)}"
     if alone := [primary for primary in serving if not deployment.successors_of(primary)]:
         silent = list_addresses(deployment.of_kind(Kind.SILENT))

@@ -35,7 +35,7 @@ def advise_forward(deployment: Deployment, set_requested: bool, program: str) ->
                                         "Check swim.follow in the configuration, and what SWIM.STATUS says.")
     if old := deployment.of_kind(Kind.SILENT, Kind.NATIVE_PRIMARY):
         return next_step(f"restart the old primaries with the module: {list_addresses(old)}\n"
-                         "Keep the lines for passwords that were printed for them before.\n"
+                         "Also keep any password settings that this tool printed for them in an earlier step.\n"
                          + configuration(deployment, as_set))
     if unlinked := list(filter(lacks_link, members)):
         return next_step(f"wait until these replicas have a link, and restart any that gets none: {list_addresses(unlinked)}")
