@@ -152,7 +152,7 @@ a> BZPOPMIN %Az 0
 b: ZADD %Az 1.5 m
 a<
 b: CLIENT PAUSE 100 ALL
-a> XREAD BLOCK 0 STREAMS %Ax $
+a> XREAD BLOCK 0 STREAMS %Ax 0
 b: XADD %Ax 1-1 f v
 a<
 b: RPUSH %Aq two
