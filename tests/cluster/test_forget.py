@@ -4,6 +4,7 @@ import pytest
 
 from harness import Cluster, check, equal, main, wait_until
 from resp import tag_of
+from test_follow import follows
 from test_routine_operations import ready_set
 
 pytestmark = pytest.mark.module_only("a native replica keeps replicating when it is forgotten")
@@ -11,19 +12,37 @@ pytestmark = pytest.mark.module_only("a native replica keeps replicating when it
 KEY = f"{{{tag_of(0)}}}key"
 
 
-def forget_and_meet(primary, replica, node_id):
+def forget_and_meet(primary, replica, node_id, restarts):
+    """After a restart, the replica's dump no longer shows which shard its keys came from."""
     primary.call("CLUSTER", "FORGET", node_id)
     wait_until(lambda: replica.replication().get("master_link_status") != "up", "the replica has left", 60)
+    if restarts:
+        wait_until(lambda: "swim_role:primary" in replica.call("INFO", "swim"), "it has a shard of its own")
+        replica.runs_longer_than(1, "it has begun a history of its own")
+        replica.save()
+        replica.kill()
+        replica.start()
     wait_until(lambda: primary.call("CLUSTER", "MEET", *replica.address), "it has joined again", 90)
 
 
-def test_a_reshard_to_a_forgotten_replica_does_not_bring_back_deleted_keys():
+def shard_with_a_key():
     cluster = Cluster(3).start()
-    primary, forgotten, _ = cluster
-    cluster.create_small([primary], [(replica, primary) for replica in cluster[1:]])
-    primary.call("SET", KEY, "deleted later")
+    cluster.create_small(cluster[:1], [(replica, cluster[0]) for replica in cluster[1:]])
+    cluster[0].call("SET", KEY, "deleted later")
     cluster.wait_replicated()
-    forget_and_meet(primary, forgotten, forgotten.id())
+    return cluster
+
+
+def test_a_forgotten_replica_returns_to_its_shard():
+    primary, forgotten, _ = shard_with_a_key()
+    forget_and_meet(primary, forgotten, forgotten.id(), restarts=False)
+    primary.call("DEL", KEY)
+    wait_until(lambda: follows(forgotten, primary) and forgotten.call("DBSIZE") == 0, "it has replicated the deletion", 60)
+
+
+def test_a_reshard_to_a_forgotten_replica_does_not_bring_back_deleted_keys():
+    primary, forgotten, _ = cluster = shard_with_a_key()
+    forget_and_meet(primary, forgotten, forgotten.id(), restarts=True)
     wait_until(lambda: forgotten.role() == "master" and "master" in primary.nodes()[forgotten.id()].flags, "it is a primary")
     cluster.wait_ok()
     primary.call("DEL", KEY)
@@ -45,7 +64,7 @@ def test_the_status_does_not_advise_a_flush_that_would_be_refused(setting):
     primary, (forgotten, _) = data.primary(), data.replicas()
     wait_until(lambda: forgotten.call("DBSIZE") == 1, "the replica has the key")
     forgotten.call("CONFIG", "SET", setting, 1)
-    forget_and_meet(primary, forgotten, forgotten.call("SWIM.CLUSTER", "MYID"))
+    forget_and_meet(primary, forgotten, forgotten.call("SWIM.CLUSTER", "MYID"), restarts=True)
 
     def advice():
         return [line for line in primary.call("SWIM.STATUS") if "keys that are not the set's" in line]

@@ -24,6 +24,15 @@ contract::Batch first_slot_entries(const LocalNode& local, const Founding& found
   return batch;
 }
 
+// Outside that shard, the copy would grow stale, and `valkey-cli --cluster fix` could bring its deleted keys back.
+std::optional<ShardId> serving_shard_of_copy(const LocalNode& local) {
+  if (local.engine.report.keys == 0 || !VSWIM_RULE(forgotten_replica_returns)) return std::nullopt;
+  for (const auto& [shard, slots] : local.slots_by_shard()) {
+    if (local.copy.is_unchanged_copy_of(shard) && is_serving_shard(local, shard)) return shard;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 void Founder::found(bool by_user, const std::optional<PromotionRequest>& promotion) {
@@ -143,12 +152,15 @@ void Founder::return_to_waiting_shard() {
   };
   const auto members = live_members(local_);
   const auto waiting = std::ranges::find_if(members, waits);
-  if (waiting == members.end() || !VSWIM_RULE(in_sync_holder_returns)) return;
-  if (local_.lineage.founding(local_.shard()) != nullptr) return;  // It has left by a takeover.
-  const ShardId former = view_.member(*waiting)->shard;
+  const bool is_awaited = waiting != members.end() && VSWIM_RULE(in_sync_holder_returns);
+  const auto source = is_awaited ? view_.member(*waiting)->shard : serving_shard_of_copy(local_);
+  if (!source || local_.lineage.founding(local_.shard()) != nullptr)
+    return;  // With that, it has left by a takeover.
+  const ShardId former = *source;
   if (former == local_.shard() || !shard_is_empty(local_) || !uses_.relocation.is_ready()) return;
   if (engine_.keys > 0 && !copy_.is_unchanged_copy_of(former)) return;
-  out_.notice("this node returns to " + local_.name_of(former) + ", which waits for it");
+  out_.notice("this node returns to " + local_.name_of(former) +
+              (is_awaited ? ", which waits for it" : ", whose data it has"));
   uses_.relocation.join(former);
 }
 

@@ -82,8 +82,8 @@ std::string refusal_for_leftovers(const LocalNode& local, Slot slot) {
   if (!has_leftovers || !local.owner_of(slot) || !VSWIM_RULE(region_leftover_refusal)) return "";
   return "ERR Slot " + std::to_string(slot) +
          " has keys here that a promotion has left behind, or that this server kept when it was forgotten. "
-         "Clients may have deleted them since, so first move them to the slot's owner, or delete them with "
-         "CLUSTER FLUSHSLOT";
+         "Delete them with CLUSTER FLUSHSLOT first. Moving them to the slot's owner would bring back keys "
+         "that clients have deleted since";
 }
 
 }  // namespace vswim::core
