@@ -99,14 +99,84 @@ def test_a_primary_that_has_handed_back_does_not_serve_after_a_restart_with_the_
         switch(replica, "restart an old primary without the module", 1, "--back")
 
 
+def two_shards_with_native_replicas(cluster):
+    pairs = [(cluster[0], cluster[2]), (cluster[1], cluster[3])]
+    cluster.create_small(cluster[:2], [(replica, primary) for primary, replica in pairs])
+    keys = load_keys(cluster.addresses, KEYS)
+    cluster.wait_replicated()
+    wait_until(lambda: all(map(survives_a_loss, cluster[:2])), "both shards have their voters")
+    replicas_go_first(pairs)
+    return keys
+
+
+def wait_unlinked(replica):
+    wait_until(lambda: replica.replication()["master_link_status"] == "down", f"{replica} has lost its link")
+
+
+@pytest.mark.module_only("from the module to a native cluster")
+def test_slots_are_not_handed_back_while_a_primary_is_down():
+    with Cluster(4, config=ON_DISK).start() as cluster:
+        keys = two_shards_with_native_replicas(cluster)
+        cluster[1].kill()
+        wait_unlinked(cluster[3])
+        switch(cluster[0], f"CLUSTER FAILOVER TAKEOVER on {cluster[3].host}:{cluster[3].port}", 2, "--back", "--takeover")
+        cluster[3].call("CLUSTER", "FAILOVER", "TAKEOVER")
+        switch(cluster[0], "restart an old primary", 1, "--back", "--takeover")
+        wait_until(lambda: missing_keys([cluster[2].address, cluster[3].address], keys) == [], "all keys are served")
+
+
+@pytest.mark.module_only("from the module to a native cluster")
+def test_a_native_replica_that_has_missed_a_failover_is_named():
+    with Cluster(3, config=ON_DISK).start() as cluster:
+        primary, native, successor = cluster
+        cluster.create_small([primary], [(native, primary), (successor, primary)])
+        cluster.wait_replicated()
+        wait_until(lambda: survives_a_loss(primary), "the shard has its voters")
+        replicas_go_first([(primary, native)])
+        primary.terminate()
+        primary.wait_exit()
+        wait_until(lambda: successor.role() == "master", "the other replica takes over", 60)
+        wait_unlinked(native)
+        switch(successor, f"start these with the module again: {native.host}:{native.port}", 1, "--back")
+
+
+@pytest.mark.module_only("from the module to a native cluster")
+def test_a_primary_that_restarts_empty_is_named_before_its_native_replica_syncs():
+    with Cluster(2, config=ON_DISK).start() as cluster:
+        primary, replica = cluster
+        cluster.create_small([primary], [(replica, primary)])
+        load_keys(cluster.addresses, KEYS)
+        cluster.wait_replicated()
+        replicas_go_first([(primary, replica)])
+        primary.kill()
+        (primary.folder / "dump.rdb").unlink(missing_ok=True)
+        primary.start()
+        wait_until(lambda: "resuming as primary" in primary.log(), "the primary serves again", 60)
+        switch(primary, f"that replica would lose its {KEYS} in a sync", 1, "--back")
+
+
+@pytest.mark.module_only("from the module to a native cluster")
+def test_the_way_back_ends_although_a_primary_without_slots_stays_down():
+    with Cluster(3, config=ON_DISK).start() as cluster:
+        primary, replica, spare = cluster
+        cluster.create_small([primary], [(replica, primary)])
+        cluster.wait_ok()
+        spare_id = spare.id()
+        replicas_go_first([(primary, replica)])
+        switch(primary, f"shut down the servers without slots one by one: {spare.host}:{spare.port}", 1, "--back")
+        spare.terminate()
+        spare.wait_exit()
+        switch(primary, f"old primary without the module: {primary.host}:{primary.port}", 1, "--back", "--takeover")
+        write_nodes(primary, replica)
+        start_natively(primary, {})
+        wait_until(lambda: follows(primary, replica), "the old primary is a replica", 60)
+        switch(replica, f"CLUSTER FORGET on every server: {spare_id}", 0, "--back")
+
+
 @pytest.mark.module_only("from the module to a native cluster")
 def test_slots_are_not_handed_back_to_replicas_with_an_outdated_slot_map():
     with Cluster(4, config=ON_DISK).start() as cluster:
-        pairs = [(cluster[0], cluster[2]), (cluster[1], cluster[3])]
-        cluster.create_small(cluster[:2], [(replica, primary) for primary, replica in pairs])
-        cluster.wait_replicated()
-        wait_until(lambda: all(map(survives_a_loss, cluster[:2])), "both shards have their voters")
-        replicas_go_first(pairs)
+        two_shards_with_native_replicas(cluster)
         switch(cluster[0], "Next: hand the slots back", 1, "--back")
         wait_until(lambda: cluster[0].call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", cluster[1].id()), "a move")
         wait_until(lambda: 0 in cluster[1].nodes()[cluster[1].id()].slots(), "the slots have moved")

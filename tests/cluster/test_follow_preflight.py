@@ -98,6 +98,15 @@ def test_servers_that_announce_a_host_name_get_the_ports_of_their_machines_senti
     check(all(f"swim.sentinel-port {sentinel.port}" in told for sentinel in sentinels), told)
 
 
+def test_a_cluster_that_has_a_standby_is_given_a_name():
+    with native_cluster() as cluster:
+        check("swim.cluster-name" not in switch(cluster[0], "Next: restart a replica", 1), "a name without a standby")
+        primary = cluster.shards()[0][0]
+        Cluster(1, config={"swim.follow": f"{primary.host}:{primary.port}"}).start()
+        wait_until(lambda: any(server.replication()["connected_slaves"] == "2" for server in cluster), "the standby replicates")
+        switch(cluster[0], "swim.cluster-name <a name that no standby has>", 1)
+
+
 def test_passwords_and_protected_mode_are_in_the_configuration():
     primary, replica = plain_servers(2, {"protected-mode": "yes"})
     replica.call("CONFIG", "SET", "masterauth", "hunter2")

@@ -35,6 +35,12 @@ def common_lines(deployment: Deployment, as_set: bool) -> Iterator[str]:
     if not as_set or not all(server.standalone for server in deployment.answering()):
         yield "cluster-enabled no"
     yield f"swim.follow \"{','.join(addresses)}\""
+    if names := [server.cluster_name for server in deployment.servers if server.cluster_name]:
+        yield f"swim.cluster-name {names[0]}"
+    elif not settings and any(server.has_outside_replicas for server in deployment.of_kind(Kind.NATIVE_PRIMARY)):
+        yield "# Servers outside the cluster replicate from it. A standby would merge with it unless their names differ."
+        yield "swim.cluster-name <a name that no standby has>"
+        yield "swim.secret-file <the file with the cluster secret, which a name requires>"
     if sentinels := deployment.sentinels():
         yield f"swim.sentinel-name {sentinels[0].name}"
     elif models := [server for server in deployment.servers if server.sentinel_port != "0"]:

@@ -68,12 +68,14 @@ class Server:
     aliases: set[str] = dataclasses.field(default_factory=set)  # It was also found at these addresses.
     standalone: bool = False  # Its clients do not use the cluster protocol.
     replication: dict[str, str] = dataclasses.field(default_factory=dict)  # INFO replication
+    keys: int = 0
     nodes: list[NodeLine] = dataclasses.field(default_factory=list)
     neighbours: list[str] = dataclasses.field(default_factory=list)  # These are all addresses that the server mentions.
     sentinels: list[Sentinel] = dataclasses.field(default_factory=list)  # These watch this primary.
     native: NativeFacts | None = None  # Only a server without the module has them.
 
     # Only a server with the module has these.
+    cluster_name: str = ""  # swim.cluster-name
     follow_setting: list[str] = dataclasses.field(default_factory=list)  # swim.follow
     native_bus: dict[str, str] = dataclasses.field(default_factory=dict)  # the settings for its native bus port
     confirms_writes: bool = False  # swim.min-sync-replicas
@@ -94,6 +96,16 @@ class Server:
         return next((node.id for node in self.nodes if "myself" in node.flags), "")
 
     @property
+    def primary_address(self) -> str:
+        return f"{self.replication.get('master_host')}:{self.replication.get('master_port')}"
+
+    @property
+    def has_outside_replicas(self) -> bool:
+        """Servers that are no nodes of its cluster replicate from it, as those of a standby do."""
+        listed = sum(node.primary_id == self.node_id for node in self.nodes)
+        return self.has_slots and int(self.replication.get("connected_slaves", 0)) > listed
+
+    @property
     def has_slots(self) -> bool:
         return any("myself" in node.flags and node.slots for node in self.nodes)
 
@@ -103,8 +115,11 @@ class Server:
 
     def competes_with(self, other: Server) -> bool:
         """Both of these primaries accept writes for the same keys."""
-        return self.standalone or any(first <= other_last and other_first <= last
-                                      for first, last in self.slot_ranges for other_first, other_last in other.slot_ranges)
+        return self.standalone or self.has_any_of(other.slot_ranges)
+
+    def has_any_of(self, ranges: list[tuple[int, int]]) -> bool:
+        return any(first <= other_last and other_first <= last
+                   for first, last in self.slot_ranges for other_first, other_last in ranges)
 
     def can_succeed(self, primary: Server) -> bool:
         if self.is_primary:

@@ -82,6 +82,7 @@ def examine(server: Server, connection: Connection, access: Access) -> None:
     server.standalone = connection.fields("INFO", "cluster").get("cluster_enabled") != "1"
     if "role" not in server.replication:
         raise Failure("this is a Sentinel: name a server that it watches")
+    server.keys = sum(int(text.partition(",")[0].removeprefix("keys=")) for text in connection.fields("INFO", "keyspace").values())
     has_module = bool(connection.fields("INFO", "swim"))
     cluster_command = "SWIM.CLUSTER" if server.standalone else "CLUSTER"
     if has_module:
@@ -113,6 +114,7 @@ def visit(sentinel: Sentinel, access: Access) -> Sentinel:
 
 def examine_with_module(server: Server, connection: Connection, cluster_command: str) -> Kind:
     server.follow_setting = connection.setting("swim.follow").replace(",", " ").split()
+    server.cluster_name = connection.setting("swim.cluster-name")
     server.native_bus = {name: connection.setting(name) for name in ("tls-cluster", "tls-port", "cluster-port")}
     server.confirms_writes = connection.setting("swim.min-sync-replicas") not in ("", "0")
     server.sentinel_port, server.sentinel_name = (connection.setting(f"swim.sentinel-{name}") for name in ("port", "name"))

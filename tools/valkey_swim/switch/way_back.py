@@ -24,10 +24,13 @@ def advise_back(deployment: Deployment, program: str) -> Advice:
         risk = " Otherwise a later restart would make it accept writes that are then lost." if primaries[0].standalone else ""
         return next_step(f"hand the slots back. {program} --back --takeover {primaries[0].address}\n"
                          f"First remove the module from the configuration file of each primary, but leave it running.{risk}")
-    if old := deployment.of_kind(Kind.SILENT):
+    spares = silent_spares(deployment)
+    if old := [server for server in deployment.of_kind(Kind.SILENT) if server.address not in spares]:
         how = how_to_start_natively(old[0], deployment, program)
         return next_step(f"restart an old primary without the module: {old[0].address}\n{how}")
     reminder = " Set cluster-node-timeout back."
+    if spares:
+        reminder += f" Remove the stopped servers with CLUSTER FORGET on every server: {', '.join(spares.values())}."
     if deployment.servers[0].standalone:
         reminder = " Run CONFIG REWRITE on each server, or correct replicaof in its file: the primary must not have that line. "
         reminder += ("Enable the service of each Sentinel, so that it starts after a reboot." if deployment.sentinels() else
@@ -45,6 +48,40 @@ def replaced_primaries(deployment: Deployment) -> list[Server]:
 
     return [server for server in deployment.of_kind(Kind.FOLLOWER, Kind.MEMBER)
             if any(was_replaced(server, native) for native in deployment.of_kind(Kind.NATIVE_PRIMARY))]
+
+
+def silent_spares(deployment: Deployment) -> dict[str, str]:
+    """Returns the ids of the stopped primaries that had no slots, by address. A successor names its shard after its old primary."""
+    natives = deployment.of_kind(Kind.NATIVE_PRIMARY)
+    silent = {server.address for server in deployment.of_kind(Kind.SILENT)}
+    succeeded = {server.shard_id for server in natives}
+    return {node.address: node.id for server in natives for node in server.nodes
+            if node.address in silent and node.id not in succeeded and not node.slots}
+
+
+def step_for_lost_primary(deployment: Deployment) -> str | None:
+    """No replica without the module takes over by itself from a primary that stops, or that restarts without its data."""
+    serving, natives = deployment.serving(), deployment.of_kind(Kind.NATIVE_PRIMARY)
+    for replica in deployment.of_kind(Kind.NATIVE_REPLICA):
+        primary = next((server for server in deployment.servers if replica.primary_address in server.aliases), None)
+        if primary is None or replica.replication["master_link_status"] == "up":
+            continue
+        promotion = f"run {'REPLICAOF NO ONE' if replica.standalone else 'CLUSTER FAILOVER TAKEOVER'} on {replica.address}"
+        has_other_history = replica.replication["master_replid"] != primary.replication.get("master_replid")
+        if primary in serving and has_other_history and primary.keys * 2 < replica.keys:
+            return (f"if {primary.address} has restarted without its data, stop it at once, and then {promotion}\n"
+                    f"It has only {primary.keys} keys, and that replica would lose its {replica.keys} in a sync with it.")
+        if primary.is_primary or primary.kind is Kind.REFUSING:
+            continue
+        ranges = [bounds for node in replica.nodes if node.address in primary.aliases for bounds in node.slot_ranges]
+        if any(server.standalone or server.has_any_of(ranges) for server in serving):
+            return (f"start these with the module again: {replica.address}\n"
+                    f"It still follows {primary.address}, which another server has replaced as the primary.")
+        if ranges and primary.kind is Kind.SILENT and not any(server.has_any_of(ranges) for server in natives):
+            return (f"bring back the slots of {primary.address}, which does not answer\n"
+                    "If it has an append-only file or saved a dump when it stopped, start it with the module. Otherwise leave it "
+                    f"down, because its replica would sync with its old data, and {promotion}")
+    return None
 
 
 def stray_primaries(deployment: Deployment) -> list[Server]:
@@ -68,13 +105,17 @@ def step_before_handing_back(deployment: Deployment, program: str) -> str | None
                 "their configuration. Writes that they have accepted are lost.\n"
                 "Do not do this if the slots have been handed back to them, and an old primary was then restarted with the "
                 "module. Restart that one as their replica instead; the writes that it has accepted since then are lost.")
+    if step := step_for_lost_primary(deployment):
+        return step
     if confirming := [server for server in deployment.of_kind(Kind.MEMBER) if server.confirms_writes]:
         return (f"run CONFIG SET swim.min-sync-replicas 0 on {list_addresses(confirming)}\n"
                 "Replicas without the module cannot confirm writes, so all writes would be refused.")
     if replicas := [server for server in deployment.of_kind(Kind.MEMBER) if not server.is_primary]:
         how = how_to_start_natively(replicas[0], deployment, program)
         note = "" if replicas[0].standalone else f"\nnote: {SPLIT_PUBSUB}"
-        return f"restart a replica without the module: {replicas[0].address}\n{how}{note}\nnote: {MANAGED_VALUES}"
+        return (f"restart a replica without the module: {replicas[0].address}\n"
+                "Turn off any automatic restart of the primaries until the rollback is complete.\n"
+                f"{how}{note}\nnote: {MANAGED_VALUES}")
     serving = deployment.serving()
     if idle := [server for server in deployment.of_kind(Kind.MEMBER, Kind.ARBITER) if server not in serving]:
         if not idle[0].standalone:
