@@ -29,7 +29,17 @@ def write(data, *command):
 
 
 def shut_down(server):
-    server.terminate()
+    """Valkey refuses to exit while it writes its first append-only file, so the signal is then repeated."""
+    def refusals():
+        return server.log().count("Writing initial AOF, can't exit")
+
+    def has_exited():
+        before = refusals()
+        server.terminate()
+        wait_until(lambda: not server.alive() or refusals() > before, f"{server} exits", 90)
+        return not server.alive()
+
+    wait_until(has_exited, f"{server} has written its append-only file", 90)
     equal(server.wait_exit(90), 0, f"exit code of {server}")
 
 

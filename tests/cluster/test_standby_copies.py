@@ -64,9 +64,7 @@ def is_follower(server):
 def replace_follower_by_outdated_replica(config=None):
     """The source restarts and is lost. Returns its keys, the killed follower that has them all, and the new follower."""
     source = filled_native_source(1, APPEND_ONLY)
-    standby, follower, replicas = shard_of(source, 3, config)
-    if config == APPEND_ONLY:
-        standby.wait_on_disk()
+    _, follower, replicas = shard_of(source, 3, config)
     shut_down(replicas[0])
     replicas[1].call("CONFIG", "SET", "masteruser", "nobody", "masterauth", "wrong")  # It still votes, but cannot sync again.
     write_to_a_restarted_source(source, follower)
