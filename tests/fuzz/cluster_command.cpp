@@ -36,7 +36,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   core::CommandTicket ticket = 0;
   std::size_t replies = 0;
   for (const auto& command : split(::view(data, size), '\1')) {
-    core.command(now, ++ticket, split(command, '\0'), {.can_block = ticket % 2 == 0});
+    ++ticket;
+    core.command(now, ticket, split(command, '\0'), {.can_block = ticket % 2 == 0});
     replies += core.take_output().replies.size();
     FUZZ_CHECK(replies <= ticket);
     if (ticket > 64) break;
