@@ -33,6 +33,14 @@ std::optional<ShardId> serving_shard_of_copy(const LocalNode& local) {
   return std::nullopt;
 }
 
+// A later history would not prove it, because a primary that restarts without its data begins one too.
+bool contains_copy(const LocalNode& local, const ShardId& shard, const DataVersion& version) {
+  if (!local.copy.is_unchanged_copy_of(shard)) return false;
+  DataCopy returned = local.copy;
+  returned.on_shard(shard);
+  return version.history == returned.version().history && version.offset >= returned.version().offset;
+}
+
 }  // namespace
 
 void Founder::found(bool by_user, const std::optional<PromotionRequest>& promotion) {
@@ -159,6 +167,11 @@ void Founder::return_to_waiting_shard() {
   const ShardId former = *source;
   if (former == local_.shard() || !shard_is_empty(local_) || !uses_.relocation.is_ready()) return;
   if (engine_.keys > 0 && !copy_.is_unchanged_copy_of(former)) return;
+  // A shard that does not wait for this node compares no copies, so its primary has to show first that it has all of this one.
+  if (!is_awaited && VSWIM_RULE(forgotten_copy_is_kept) && !has_just_answered(former)) {
+    next_return_check_ = now_ + seconds(2);
+    return;
+  }
   out_.notice("this node returns to " + local_.name_of(former) +
               (is_awaited ? ", which waits for it" : ", whose data it has"));
   uses_.relocation.join(former);
@@ -219,7 +232,9 @@ std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) con
 }
 
 void Founder::on_facts(const NodeId& from, const status::Facts& facts) {
-  if (view_.member(from)->shard != uses_.kinship.winner()) return;
+  const bool has_own_copy = facts.serves && contains_copy(local_, view_.member(from)->shard, facts.version);
+  if (has_own_copy) next_return_check_ = now_;
+  if (view_.member(from)->shard != uses_.kinship.winner() && !has_own_copy) return;
   // A shard without a quorum cannot admit this node.
   if (facts.lease_ms == 0 && VSWIM_RULE(takeover_winner_has_quorum)) return;
   heard_from_ = view_.member(from)->shard;
