@@ -126,6 +126,24 @@ def test_slots_are_not_handed_back_while_a_primary_is_down():
 
 
 @pytest.mark.module_only("from the module to a native cluster")
+@pytest.mark.parametrize("outdated", [1, 2])
+def test_the_native_replica_with_the_most_writes_is_named_for_a_takeover(outdated):
+    with Cluster(3, config=ON_DISK).start() as cluster:
+        primary, stale, current = cluster[0], cluster[outdated], cluster[3 - outdated]
+        cluster.create_small([primary], [(stale, primary), (current, primary)])
+        cluster.wait_replicated()
+        replicas_go_first([(primary, stale), (primary, current)])
+        stale.terminate()
+        stale.wait_exit()
+        load_keys([primary.address], KEYS)
+        wait_until(lambda: has_all(current, primary), "the other replica has the writes")
+        primary.kill()
+        stale.start()
+        wait_unlinked(current)
+        switch(current, f"CLUSTER FAILOVER TAKEOVER on {current.host}:{current.port}", 1, "--back")
+
+
+@pytest.mark.module_only("from the module to a native cluster")
 def test_a_native_replica_that_has_missed_a_failover_is_named():
     with Cluster(3, config=ON_DISK).start() as cluster:
         primary, native, successor = cluster

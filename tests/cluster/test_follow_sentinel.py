@@ -11,6 +11,7 @@ from harness import Cluster, check, equal, main, say, wait_until
 from processes import spawn
 from resp import Client
 from servers import Server
+from sets import DataSet
 from test_follow import command_takeover, follow, follows, list_of, restart_with_module, switch, syncs, wait_ready
 from test_follow_and_back import ON_DISK
 
@@ -185,6 +186,19 @@ def test_from_sentinel_to_a_set_and_back(deployment):
     heir = there(servers, beside, application)
     check_data(heir, application)
     check_data(back(servers, beside, application, heir), application)
+
+
+def test_a_promotion_by_the_sentinels_during_the_rollback_is_kept():
+    data = DataSet(2, 1, config={"cluster-enabled": "no"}).start()
+    primary, (replica,) = data.primary(), data.replicas()
+    sentinel = StockSentinel(primary.folder.parent, "sentinel", native=True)
+    restart_plain(replica, primary, sentinel)
+    wait_until(lambda: sentinel.call("SENTINEL", "FAILOVER", NAME) == "OK", "the Sentinel begins a failover", 60)
+    wait_named([sentinel], replica)
+    wait_until(lambda: primary.call("SET", "key", "value"), "a write that the successor lacks")  # The Sentinel ends connections.
+    run_id = wait_until(lambda: replica.fields("INFO", "server")["run_id"], "the successor answers")
+    wait_until(lambda: run_id in sentinel.call("SENTINEL", "MASTER", NAME), "the Sentinel has examined the successor")
+    switch(primary, f"stop the old primary at once: {HOST}:{primary.port}", 1, "--back", f"{HOST}:{replica.port}")
 
 
 def test_after_an_abort_before_the_takeover_the_sentinels_can_fail_over_again(deployment):

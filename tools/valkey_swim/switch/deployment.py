@@ -54,6 +54,7 @@ class Sentinel:
     listens_on: str = ""  # It is empty unless the Sentinel announces another port.
     users: list[str] = dataclasses.field(default_factory=list)  # These are its ACL users, apart from the default one.
     primary_host: str = ""
+    primary_run_id: str = ""
     other_names: list[str] = dataclasses.field(default_factory=list)
     replicas: list[str] = dataclasses.field(default_factory=list)  # These include a former primary that is down.
 

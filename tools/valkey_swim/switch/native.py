@@ -85,6 +85,7 @@ def examine_sentinel(sentinel: Sentinel, connection: Connection) -> None:
     primaries = {primary["name"]: primary for primary in map(pairs, connection.ask("SENTINEL", "MASTERS"))}
     sentinel.other_names = sorted(set(primaries) - {sentinel.name})
     sentinel.primary_host = primaries.get(sentinel.name, {}).get("ip", "")
+    sentinel.primary_run_id = primaries.get(sentinel.name, {}).get("runid", "")
     sentinel.replicas = [pairs(one)["name"] for one in optional(connection, "SENTINEL", "REPLICAS", sentinel.name) or []]
     sentinel.users = sorted(set(optional(connection, "ACL", "USERS") or []) - {"default"})
     if pairs(optional(connection, "SENTINEL", "CONFIG", "GET", "announce-port") or []).get("announce-port", "0") != "0":

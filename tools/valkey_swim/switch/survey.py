@@ -40,7 +40,7 @@ def needs_password(address: str, access: Access) -> bool:
 def survey(addresses: list[str], access: Access, goes_back: bool) -> Deployment:
     """Examines these servers, and all that can be found through them.
 
-    A set's primary that has handed back is known only to the Sentinels. Before a migration, they may list servers that are long gone.
+    A set's primary that has handed back is known only to the Sentinels. On the way forward, their lists may be outdated.
     """
     found: dict[str, Server] = {}
     waiting = collections.deque(addresses)

@@ -24,6 +24,8 @@ def advise_back(deployment: Deployment, program: str) -> Advice:
         risk = " Otherwise a later restart would make it accept writes that are then lost." if primaries[0].standalone else ""
         return next_step(f"hand the slots back. {program} --back --takeover {primaries[0].address}\n"
                          f"First remove the module from the configuration file of each primary, but leave it running.{risk}")
+    if stopped := silent_slot_owners(deployment):
+        return next_step(f"start these primaries again unchanged, because they still own slots: {list_addresses(stopped)}")
     spares = silent_spares(deployment)
     if old := [server for server in deployment.of_kind(Kind.SILENT) if server.address not in spares]:
         how = how_to_start_natively(old[0], deployment, program)
@@ -36,6 +38,7 @@ def advise_back(deployment: Deployment, program: str) -> Advice:
         reminder += ("Enable the service of each Sentinel, so that it starts after a reboot." if deployment.sentinels() else
                      "If the old primary is missing from the list above, it has closed its port: restart it as a replica without "
                      "the module.")
+    reminder += " Turn automatic restarts back on."
     return Advice(Outcome.DONE, f"Done: no server runs the module.{reminder} Before another migration, delete nodes.conf.swim* "
                                 "in each server's folder (the names begin with that of cluster-config-file).")
 
@@ -50,6 +53,14 @@ def replaced_primaries(deployment: Deployment) -> list[Server]:
             if any(was_replaced(server, native) for native in deployment.of_kind(Kind.NATIVE_PRIMARY))]
 
 
+def silent_slot_owners(deployment: Deployment) -> list[Server]:
+    """Right after the handover, a server may still list an old primary of another shard with its slots. That does not count."""
+    natives = deployment.of_kind(Kind.NATIVE_PRIMARY)
+    owners = {node.address for server in natives for node in server.nodes
+              if node.slots and not any(other.has_any_of(node.slot_ranges) for other in natives)}
+    return [server for server in deployment.of_kind(Kind.SILENT) if server.address in owners]
+
+
 def silent_spares(deployment: Deployment) -> dict[str, str]:
     """Returns the ids of the stopped primaries that had no slots, by address. A successor names its shard after its old primary."""
     natives = deployment.of_kind(Kind.NATIVE_PRIMARY)
@@ -62,7 +73,8 @@ def silent_spares(deployment: Deployment) -> dict[str, str]:
 def step_for_lost_primary(deployment: Deployment) -> str | None:
     """No replica without the module takes over by itself from a primary that stops, or that restarts without its data."""
     serving, natives = deployment.serving(), deployment.of_kind(Kind.NATIVE_PRIMARY)
-    for replica in deployment.of_kind(Kind.NATIVE_REPLICA):
+    # The replica that is named for a promotion has to be the one with the most writes.
+    for replica in sorted(deployment.of_kind(Kind.NATIVE_REPLICA), key=lambda one: -int(one.replication["slave_repl_offset"])):
         primary = next((server for server in deployment.servers if replica.primary_address in server.aliases), None)
         if primary is None or replica.replication["master_link_status"] == "up":
             continue
@@ -76,11 +88,13 @@ def step_for_lost_primary(deployment: Deployment) -> str | None:
         ranges = [bounds for node in replica.nodes if node.address in primary.aliases for bounds in node.slot_ranges]
         if any(server.standalone or server.has_any_of(ranges) for server in serving):
             return (f"start these with the module again: {replica.address}\n"
-                    f"It still follows {primary.address}, which another server has replaced as the primary.")
+                    f"It cannot sync with {primary.address}, which does not serve as the primary now.")
         if ranges and primary.kind is Kind.SILENT and not any(server.has_any_of(ranges) for server in natives):
+            had_module = any(node.id == replica.shard_id and node.address in primary.aliases for node in replica.nodes)
             return (f"bring back the slots of {primary.address}, which does not answer\n"
-                    "If it has an append-only file or saved a dump when it stopped, start it with the module. Otherwise leave it "
-                    f"down, because its replica would sync with its old data, and {promotion}")
+                    "If it has an append-only file or saved a dump when it stopped, start it "
+                    f"{'with' if had_module else 'without'} the module. Otherwise leave it down, because its replicas would sync "
+                    f"with its old data. If all of them are running, {promotion}. If not, start them and run this tool again.")
     return None
 
 
@@ -99,7 +113,12 @@ def has_other_slots(server: Server, slot_map: dict[str, list[str]]) -> bool:
 
 def step_before_handing_back(deployment: Deployment, program: str) -> str | None:
     """Returns None if native replicas are ready to take over from every primary."""
-    if strays := stray_primaries(deployment):
+    strays = stray_primaries(deployment)
+    if promoted := [server for server in strays if any(one.primary_run_id == server.run_id for one in deployment.sentinels())]:
+        return (f"stop the old primary at once: {list_addresses(deployment.serving())}\n"
+                f"The Sentinels have promoted {promoted[0].address}, so both accept writes. Those that the old primary has "
+                f"accepted since are lost.\n{how_to_start_natively(deployment.serving()[0], deployment, program)}")
+    if strays:
         return (f"start these with the module again: {list_addresses(strays)}\n"
                 "They are primaries, but lack writes of the primary with the module. Check replicaof or cluster-config-file in "
                 "their configuration. Writes that they have accepted are lost.\n"
