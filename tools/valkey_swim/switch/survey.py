@@ -82,7 +82,8 @@ def examine(server: Server, connection: Connection, access: Access) -> None:
     server.standalone = connection.fields("INFO", "cluster").get("cluster_enabled") != "1"
     if "role" not in server.replication:
         raise Failure("this is a Sentinel: name a server that it watches")
-    server.keys = sum(int(text.partition(",")[0].removeprefix("keys=")) for text in connection.fields("INFO", "keyspace").values())
+    databases = connection.fields("INFO", "keyspace").values()
+    server.keys = sum(int(text.partition(",")[0].removeprefix("keys=")) for text in databases)
     has_module = bool(connection.fields("INFO", "swim"))
     cluster_command = "SWIM.CLUSTER" if server.standalone else "CLUSTER"
     if has_module:

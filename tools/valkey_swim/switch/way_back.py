@@ -62,7 +62,7 @@ def silent_slot_owners(deployment: Deployment) -> list[Server]:
 
 
 def silent_spares(deployment: Deployment) -> dict[str, str]:
-    """Returns the ids of the stopped primaries that had no slots, by address. A successor names its shard after its old primary."""
+    """Maps the stopped primaries that had no slots to their ids. A successor names its shard after its old primary."""
     natives = deployment.of_kind(Kind.NATIVE_PRIMARY)
     silent = {server.address for server in deployment.of_kind(Kind.SILENT)}
     succeeded = {server.shard_id for server in natives}
