@@ -10,8 +10,9 @@ void Formation::tick() {
   replacements.forget_replaced();
   if (replacements.should_invite_seeds()) newcomer.invite_seeds();
   rebalance.tick();
+  // A server without a place publishes whether it has keys.
+  services.gossip.invalidate(services.local.only_member() && !services.local.log.slots().owns_any());
   if (!newcomer.is_free()) return;
-  services.gossip.invalidate(changes.policy.may_bring_keys());  // It publishes whether it has any.
   if (services.local.cluster_has_slots()) {
     dealing.take_dealt_slots();
     vacancies.fill();

@@ -21,6 +21,13 @@ PlacedServer placed(const LocalNode& local, const contract::Member& member) {
           region};
 }
 
+// In a cluster, a server with keys of its own neither becomes a replica nor takes slots, so no plan may count on it.
+bool may_be_placed(const LocalNode& local, const NodeId& node) {
+  const auto* info = local.view.info(node);
+  const bool has_own_keys = info != nullptr && !info->slotless && info->brings_keys.value_or(false);
+  return !local.says(node, &NodeInfo::arbiter) && !has_own_keys;
+}
+
 }  // namespace
 
 std::vector<PlacedServer> healthy_servers(const LocalNode& local) {
@@ -57,7 +64,7 @@ Picture picture_of(const LocalNode& local) {
       picture.shards.push_back(std::move(known));
     } else if (members.size() > 1) {
       picture.without.push_back(std::move(known));
-    } else if (!known.members.empty() && !local.says(members.front(), &NodeInfo::arbiter)) {
+    } else if (!known.members.empty() && may_be_placed(local, members.front())) {
       picture.free.push_back(known.members.front());
     }
   }

@@ -1,5 +1,6 @@
 #include "core/policy/policy.hpp"
 #include "core/services/operations.hpp"
+#include "core/services/relocation.hpp"
 
 namespace vswim::core {
 
@@ -59,7 +60,11 @@ void Policy::enable(const Invocation& call, bool is_enabled) {
 }
 
 void Policy::describe(NodeInfo& info) const {
-  if (!is_set()) return;
+  if (!is_set()) {
+    const bool is_alone_with_keys = forms_itself() && local_.only_member() && engine_.keys > 0;
+    if (is_alone_with_keys && shard_is_empty(local_)) info.brings_keys = true;
+    return;
+  }
   info.slotless = true;
   info.is_no_seed = settings_.is_no_seed;
   info.brought = engine_.loaded;
