@@ -33,6 +33,11 @@ def shard_with_a_key():
     return cluster
 
 
+def warning_about(server, asked):
+    start = f"{server.host}:{server.port} has keys in slots"
+    return wait_until(lambda: next((line for line in asked.call("SWIM.STATUS") if start in line), None), "the status warns", 60)
+
+
 def test_a_forgotten_replica_returns_to_its_shard():
     primary, forgotten, _ = shard_with_a_key()
     forget_and_meet(primary, forgotten, forgotten.id(), restarts=False)
@@ -53,9 +58,49 @@ def test_a_reshard_to_a_forgotten_replica_does_not_bring_back_deleted_keys():
 
     wait_until(lambda: "kept when it was forgotten" in reshard().stdout, "the reshard is refused")
     equal(primary.call("GET", KEY), None, "the key after the refused reshard")
+    check("CLUSTER FLUSHSLOT" in warning_about(forgotten, primary), "the status says how to delete the keys")
     forgotten.call("CLUSTER", "FLUSHSLOT", 0)
     equal(reshard().returncode, 0, "the exit code of the reshard after the advised command")
     equal(forgotten.call("GET", KEY), None, "the key after the reshard")
+
+
+def test_the_status_names_a_forgotten_replica_that_may_have_the_last_copy():
+    primary, forgotten, other = cluster = Cluster(3).start()
+    cluster.create_small([primary, other], [(forgotten, primary)])
+    primary.call("SET", KEY, "kept")
+    cluster.wait_replicated()
+    other.call("CLUSTER", "FORGET", forgotten.id())
+    wait_until(lambda: "swim_role:primary" in forgotten.call("INFO", "swim"), "it has a shard of its own", 60)
+    primary.lose()
+    wait_until(lambda: other.call("CLUSTER", "MEET", *forgotten.address), "it has joined again", 90)
+    warning = warning_about(forgotten, other)
+    check("last copy" in warning and "FLUSH" not in warning, warning)
+    equal(forgotten.call("DBSIZE"), 1, "its keys")
+
+    primary.start()
+    wait_until(lambda: "last copy" not in warning_about(forgotten, other), "the shard serves again", 60)
+
+
+def test_a_server_with_stale_keys_gets_no_shard_until_it_is_emptied():
+    cluster = Cluster(4)
+    first, newcomer = cluster[:3], cluster[3]
+    seeds = ",".join(f"{server.host}:{server.port}" for server in first)
+    for server in cluster:
+        server.config |= {"swim.seeds": seeds, "swim.shards": 1, "swim.replicas": 1, "swim.rebalance": "yes"}
+    for server in first:
+        server.start()
+    primary, forgotten = wait_until(lambda: next(((a, b) for a in first for b in first if follows(b, a)), None), "a shard", 60)
+    wait_until(lambda: primary.call("SET", KEY, "stale"), "it accepts writes")
+    wait_until(lambda: forgotten.call("DBSIZE") == 1, "the replica has the key")
+    forget_and_meet(primary, forgotten, forgotten.id(), restarts=True)
+    warning_about(forgotten, primary)
+    wait_until(lambda: primary.replication()["connected_slaves"] == "1", "the spare has replaced it", 60)
+
+    newcomer.start()
+    newcomer.runs_longer_than(20, "every free server has had its turn")
+    equal([newcomer.role(), forgotten.role()], ["master", "master"], "the roles of the two servers without slots")
+    forgotten.call("FLUSHALL")
+    wait_until(lambda: primary.cluster_info()["cluster_size"] == "2", "they form a second shard", 120)
 
 
 @pytest.mark.parametrize("setting", ["swim.min-sync-replicas", "min-replicas-to-write"])

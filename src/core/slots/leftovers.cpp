@@ -82,8 +82,7 @@ std::string refusal_for_leftovers(const LocalNode& local, Slot slot) {
   if (!has_leftovers || !local.owner_of(slot) || !VSWIM_RULE(region_leftover_refusal)) return "";
   return "ERR Slot " + std::to_string(slot) +
          " has keys here that a promotion has left behind, or that this server kept when it was forgotten. "
-         "Delete them with CLUSTER FLUSHSLOT first. Moving them to the slot's owner would bring back keys "
-         "that clients have deleted since";
+         "Clients may have deleted them since. SWIM.STATUS shows how to delete or restore them";
 }
 
 }  // namespace vswim::core

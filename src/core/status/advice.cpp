@@ -216,7 +216,8 @@ std::string remedy_of_down(const Cluster& cluster, const Finding& finding) {
   }
   const auto last_resort = all_failed ? or_forget(cluster, *finding.nodes.back()) : "";
   if (finding.nodes.size() == 1 || primary == nullptr || !primary->failed())
-    return start_again(list(finding.nodes, " or ")) + ", because no other server has this data" + last_resort;
+    return start_again(list(finding.nodes, " or ")) + ", because no other server of the shard has this data" +
+           last_resort;
   return start_again(primary->address) + ", which has the newest data, and then the others" + last_resort;
 }
 

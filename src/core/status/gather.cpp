@@ -10,6 +10,7 @@
 #include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 #include "core/routing/endpoints.hpp"
+#include "core/status/advice.hpp"
 #include "core/status/lost_successor.hpp"
 #include "core/status/module_warnings.hpp"
 #include "core/status/region_advice.hpp"
@@ -129,13 +130,16 @@ void add_shared_facts(const Components& c, Facts& facts) {
   facts.ignores_managed_users = c.local.settings.ignores_managed_users;
 }
 
+// Without regions, only a server that was forgotten has any, and its log lists their slots.
 SlotSet slots_with_leftover_keys(const LocalNode& local) {
-  if (!local.table.policy.counts_keys_by_slot) return {};
+  if (!local.table.policy.counts_keys_by_slot || !VSWIM_RULE(region_hidden_keys)) return {};
   SlotSet of_others;
   for (const auto& [shard, slots] : local.slots_by_shard()) {
     if (shard != local.shard()) of_others |= slots;
   }
-  return with_keys(local, of_others & local.log.slots().where(is_unused));
+  const bool has_region = !local.settings.region.empty();
+  return with_keys(local,
+                   of_others & (has_region ? local.log.slots().where(is_unused) : local.table.leftover));
 }
 
 SlotsByShard slots_taken_over(const LocalNode& local) {
@@ -185,7 +189,6 @@ void add_region_facts(const Components& c, Facts& facts) {
         slots.where([](const SlotEntry& one) { return one.state == SlotState::migrating; });
     facts.emptied_slots = migrating & ~with_keys(c.local, migrating);
     facts.occupied_slots = with_keys(c.local, slots.where(moves_key_by_key) & ~migrating);
-    if (VSWIM_RULE(region_hidden_keys)) facts.leftover_slots = slots_with_leftover_keys(c.local);
   } else {
     facts.occupied_slots = with_keys(c.local, ~facts.complete_slots & ~c.local.table.leftover);
   }
@@ -221,6 +224,38 @@ std::string left_out_warning(const Cluster& cluster, const Shard& shard, const N
   return node.address + " serves nothing, because it has keys that are not the " +
          (cluster.policy.has_one_shard ? "set" : "cluster") + "'s; it becomes a replica if you " +
          (accepts_flush ? "delete them with FLUSHALL, or if you " : "") + "start it with an empty folder";
+}
+
+std::string leftover_warning(const Node& primary, bool is_owner_down) {
+  const auto problem = primary.address + " has keys in slots " + slots_shown(primary.facts->leftover_slots) +
+                       ", which belong to another shard. ";
+  if (is_owner_down)
+    return problem +
+           "That shard is not serving, and these keys may be its last copy. Keep them until it is back";
+  return problem +
+         "Clients cannot read them, and no reshard or rebalancing can move these slots to this server. "
+         "SWIM.STATUS JSON lists all of the slots. To delete the keys, run " +
+         at(primary, "CLUSTER FLUSHSLOT <slot>") +
+         ". To restore keys that the owner lacks, list them with CLUSTER GETKEYSINSLOT, and send them to the "
+         "owner with MIGRATE";
+}
+
+// No warning advises deleting keys that may be the last copy of a shard.
+void warn_of_unserved_keys(const Components& c, Cluster& cluster) {
+  if (!c.local.cluster_has_slots()) return;
+  SlotSet down;
+  for (const auto& shard : cluster.shards) {
+    if (!is_serving(shard)) down |= shard.slots;
+  }
+  for (const auto& shard : cluster.shards) {
+    const SlotSet leftover = is_serving(shard) ? shard.primary()->facts->leftover_slots : SlotSet{};
+    const bool is_owner_down = (leftover & down).any();
+    for (const auto& node : shard.nodes) {
+      if (!is_owner_down && is_left_out(c, cluster, shard, node))
+        cluster.warnings.push_back(left_out_warning(cluster, shard, node));
+    }
+    if (leftover.any()) cluster.warnings.push_back(leftover_warning(*shard.primary(), is_owner_down));
+  }
 }
 
 // A server does not join a shard if that would discard keys that the shard lacks.
@@ -377,6 +412,7 @@ Facts own_facts(const Components& c) {
   facts.moves = own_moves(c);
   add_shared_facts(c, facts);
   add_region_facts(c, facts);
+  if (c.local.primary_here) facts.leftover_slots = slots_with_leftover_keys(c.local);
   facts.lacks_tcp = ids_of(c.local.provider_field("swim_not_reached_by_tcp"));
   facts.lacks_udp = ids_of(c.local.provider_field("swim_not_reached_by_udp"));
   facts.foreign_seed = c.local.provider_field("swim_seed_in_other_cluster");
@@ -428,8 +464,6 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
       node.arbiter = c.local.says(node.id, &NodeInfo::arbiter);
       if (node.arbiter && shard.slots.any())
         cluster.warnings.push_back(node.address + " " + std::string(arbiter_with_data));
-      if (has_slots && is_left_out(c, cluster, shard, node))
-        cluster.warnings.push_back(left_out_warning(cluster, shard, node));
     }
     std::stable_partition(shard.nodes.begin(), shard.nodes.end(),
                           [&](const Node& node) { return node.id == primary; });
@@ -446,6 +480,7 @@ Cluster gather(const Components& c, const std::map<NodeId, Facts>& facts, bool a
   move_slots_to_waiting_successors(cluster);
   cluster.sort_shards();
   add_replaced_servers(cluster);
+  warn_of_unserved_keys(c, cluster);
   if (auto warning = foreign_seed_warning(cluster)) cluster.warnings.push_back(std::move(*warning));
   if (auto warning = unjoined_data_warning(cluster)) cluster.warnings.push_back(std::move(*warning));
   for (auto& warning : module_warnings(cluster)) cluster.warnings.push_back(std::move(warning));

@@ -141,18 +141,6 @@ std::optional<Advice> advice_on_older_home(const Cluster& cluster, const Shard& 
                     at(*copy, "CLUSTER FAILOVER FORCE")};
 }
 
-void warn_of_leftover_keys(const Shard& shard, std::vector<std::string>& warnings) {
-  if (!is_serving(shard) || shard.primary()->facts->leftover_slots.none()) return;
-  const Node& primary = *shard.primary();
-  warnings.push_back(primary.address + " has keys in slots " + slots_shown(primary.facts->leftover_slots) +
-                     ", which belong to another shard. Clients cannot read them, and no reshard or "
-                     "rebalancing can move these slots to this server. SWIM.STATUS JSON lists all of the "
-                     "slots. To delete the keys, run " +
-                     at(primary, "CLUSTER FLUSHSLOT <slot>") +
-                     ". To restore keys that the owner lacks, list them with CLUSTER GETKEYSINSLOT, and send "
-                     "them to the owner with MIGRATE");
-}
-
 void warn_of_stuck_former_primary(const Cluster& cluster, const Shard& shard,
                                   std::vector<std::string>& warnings) {
   const Shard* successor = shard.successor ? cluster.find(*shard.successor) : nullptr;
@@ -330,7 +318,6 @@ std::vector<std::string> region_warnings(const Cluster& cluster) {
     for (const auto& node : shard.nodes) {
       if (node.region.empty() && !node.failed()) without_region.push_back(node.address);
     }
-    warn_of_leftover_keys(shard, warnings);
     warn_of_stuck_former_primary(cluster, shard, warnings);
     if (shard.slots.none() || shard.home.empty()) continue;
     homes.insert(shard.home);

@@ -100,7 +100,8 @@ std::string shard_json(const Cluster& cluster, const Shard& shard) {
   json.raw("nodes", array_of(shard.nodes, [&](const Node& node) { return node_json(shard, node); }));
   json.raw("voters", array_of(facts.voters, [&](const Voter& voter) { return voter_json(cluster, voter); }));
   json.raw("moves", array_of(facts.moves, [&](const Move& move) { return move_json(cluster, move); }));
-  if (!shard.home.empty()) json.text("leftover_slots", slots_text(facts.leftover_slots, slot_count));
+  if (!shard.home.empty() || facts.leftover_slots.any())
+    json.text("leftover_slots", slots_text(facts.leftover_slots, slot_count));
   json.raw("last_failover", shard.failover ? event_json(*shard.failover) : "null");
   json.raw("last_dropped", shard.dropped ? event_json(*shard.dropped) : "null");
   return json.done();
