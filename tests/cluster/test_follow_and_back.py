@@ -192,6 +192,20 @@ def test_the_way_back_ends_although_a_primary_without_slots_stays_down():
 
 
 @pytest.mark.module_only("from the module to a native cluster")
+def test_the_way_back_does_not_advise_forgetting_a_stopped_replica():
+    with Cluster(3, config=ON_DISK).start() as cluster:
+        primary, replica, stopped = cluster
+        cluster.create_small([primary], [(replica, primary), (stopped, primary)])
+        cluster.wait_replicated()
+        replicas_go_first([(primary, replica), (primary, stopped)])
+        stopped.kill()
+        switch(primary, "old primary without the module", 1, "--back", "--takeover")
+        write_nodes(primary, replica)
+        start_natively(primary, {})
+        wait_until(lambda: follows(primary, replica), "the old primary is a replica", 60)
+        switch(replica, f"without the module: {stopped.host}:{stopped.port}", 1, "--back")
+
+
 def test_slots_are_not_handed_back_to_replicas_with_an_outdated_slot_map():
     with Cluster(4, config=ON_DISK).start() as cluster:
         two_shards_with_native_replicas(cluster)

@@ -203,6 +203,8 @@ def work_left(survey: Survey, plan: Plan) -> str:
             return f"Waiting for {', '.join(leaving)} to leave the shard{obstacle_to_leaving(survey, shard, drained)}"
         if 2 * sum(voter in remaining for voter in shard.voters) <= len(shard.voters):
             return f"Waiting for other servers to vote in the shard of {shard.servers[0].name}"
-    if bound := [server.name for server in plan.drained if server.keys or server not in survey.spares]:
+    if with_keys := [server.name for server in plan.drained if server.keys and server in survey.spares]:
+        return f"Waiting for {', '.join(with_keys)} to have no keys. If they remain, SWIM.STATUS shows how to delete them"
+    if bound := [server.name for server in plan.drained if server not in survey.spares]:
         return f"Waiting for {', '.join(bound)} to have no keys and no shard"
     return ""

@@ -67,35 +67,51 @@ def silent_spares(deployment: Deployment) -> dict[str, str]:
     silent = {server.address for server in deployment.of_kind(Kind.SILENT)}
     succeeded = {server.shard_id for server in natives}
     return {node.address: node.id for server in natives for node in server.nodes
-            if node.address in silent and node.id not in succeeded and not node.slots}
+            if node.address in silent and "master" in node.flags and node.id not in succeeded and not node.slots}
 
 
 def step_for_lost_primary(deployment: Deployment) -> str | None:
     """No replica without the module takes over by itself from a primary that stops, or that restarts without its data."""
-    serving, natives = deployment.serving(), deployment.of_kind(Kind.NATIVE_PRIMARY)
     # The replica that is named for a promotion has to be the one with the most writes.
     for replica in sorted(deployment.of_kind(Kind.NATIVE_REPLICA), key=lambda one: -int(one.replication["slave_repl_offset"])):
         primary = next((server for server in deployment.servers if replica.primary_address in server.aliases), None)
         if primary is None or replica.replication["master_link_status"] == "up":
             continue
-        promotion = f"run {'REPLICAOF NO ONE' if replica.standalone else 'CLUSTER FAILOVER TAKEOVER'} on {replica.address}"
-        has_other_history = replica.replication["master_replid"] != primary.replication.get("master_replid")
-        if primary in serving and has_other_history and primary.keys * 2 < replica.keys:
-            return (f"if {primary.address} has restarted without its data, stop it at once, and then {promotion}\n"
-                    f"It has only {primary.keys} keys, and that replica would lose its {replica.keys} in a sync with it.")
-        if primary.is_primary or primary.kind is Kind.REFUSING:
-            continue
-        ranges = [bounds for node in replica.nodes if node.address in primary.aliases for bounds in node.slot_ranges]
-        if any(server.standalone or server.has_any_of(ranges) for server in serving):
-            return (f"start these with the module again: {replica.address}\n"
-                    f"It cannot sync with {primary.address}, which does not serve as the primary now.")
-        if ranges and primary.kind is Kind.SILENT and not any(server.has_any_of(ranges) for server in natives):
-            had_module = any(node.id == replica.shard_id and node.address in primary.aliases for node in replica.nodes)
-            return (f"bring back the slots of {primary.address}, which does not answer\n"
-                    "If it has an append-only file or saved a dump when it stopped, start it "
-                    f"{'with' if had_module else 'without'} the module. Otherwise leave it down, because its replicas would sync "
-                    f"with its old data. If all of them are running, {promotion}. If not, start them and run this tool again.")
+        step = step_for_emptied_primary(deployment, replica, primary) or step_for_absent_primary(deployment, replica, primary)
+        if step:
+            return step
     return None
+
+
+def promotion_of(replica: Server) -> str:
+    return f"run {'REPLICAOF NO ONE' if replica.standalone else 'CLUSTER FAILOVER TAKEOVER'} on {replica.address}"
+
+
+def step_for_emptied_primary(deployment: Deployment, replica: Server, primary: Server) -> str | None:
+    has_other_history = replica.replication["master_replid"] != primary.replication.get("master_replid")
+    if primary in deployment.serving() and has_other_history and primary.keys * 2 < replica.keys:
+        return (f"if {primary.address} has restarted without its data, stop it at once, and then {promotion_of(replica)}\n"
+                f"It has only {primary.keys} keys, and that replica would lose its {replica.keys} in a sync with it.")
+    return None
+
+
+def step_for_absent_primary(deployment: Deployment, replica: Server, primary: Server) -> str | None:
+    """The primary has stopped, or has become a replica."""
+    if primary.is_primary or primary.kind is Kind.REFUSING:
+        return None
+    ranges = [bounds for node in replica.nodes if node.address in primary.aliases for bounds in node.slot_ranges]
+    if any(server.standalone or server.has_any_of(ranges) for server in deployment.serving()):
+        return (f"start these with the module again: {replica.address}\n"
+                f"It cannot sync with {primary.address}, which does not serve as the primary now.")
+    is_replaced = any(server.has_any_of(ranges) for server in deployment.of_kind(Kind.NATIVE_PRIMARY))
+    if not ranges or primary.kind is not Kind.SILENT or is_replaced:
+        return None
+    had_module = any(node.id == replica.shard_id and node.address in primary.aliases for node in replica.nodes)
+    return (f"bring back the slots of {primary.address}, which does not answer\n"
+            "If it has an append-only file or saved a dump when it stopped, start it "
+            f"{'with' if had_module else 'without'} the module. Otherwise leave it down, because its replicas would sync "
+            f"with its old data. If all of them are running, {promotion_of(replica)}. If not, start them and run this "
+            "tool again.")
 
 
 def stray_primaries(deployment: Deployment) -> list[Server]:
