@@ -30,6 +30,7 @@ from judge_clients import Crowd, Subject, Worker
 from lifecycle_addresses import AddressActions, addresses_of
 from lifecycle_backups import Backups
 from lifecycle_copies import Copies
+from lifecycle_forgetting import ForgettingActions
 from lifecycle_freezes import FreezeActions
 from lifecycle_operator import Operator, attempt, happens, is_primary, region_of
 from lifecycle_oracle import judge_jobs, without_split_brain
@@ -166,7 +167,7 @@ def is_formed(operator):
     return linked and (protected or len(operator.servers) < 3)
 
 
-class FullOperator(RegionActions, FreezeActions, AddressActions, Operator):
+class FullOperator(ForgettingActions, RegionActions, FreezeActions, AddressActions, Operator):
     """The operator with the actions that build on its basic ones."""
 
 

@@ -59,7 +59,8 @@ SIDECAR_WITH_TARGET = {
 }  # fmt: skip
 SIDECAR_PLAIN = {"restart_sidecars": 2, "thaw_sidecars": 2}
 SCALING = {"swap_server": 4, "scale_down": 3, "drain_server": 1, "undrain_server": 1}  # These are added to some scripts.
-OCCASIONAL = ("freeze", "restart_in_freeze", "swap_addresses")  # These have a target, and rules of their own add them.
+# These have a target, and rules of their own add them.
+OCCASIONAL = ("freeze", "restart_in_freeze", "swap_addresses", "forget_running")
 REGIONS = {"e": "east", "w": "west"}
 REGION_SERVERS_MAX = 9  # Two shards with two servers in each region, and a spare one.
 REGION_WITH_TARGET = {"lose_region": 3, "kill_region": 2, "freeze_region": 1, "freeze_and_promote": 2}
@@ -129,7 +130,7 @@ def is_action(name, *arguments):
         return len(arguments) == 1 and arguments[0].isdigit()
     if name == "wait":
         return len(arguments) == 1 and arguments[0].replace(".", "", 1).isdigit()
-    return name in (*PLAIN, *SIDECAR_PLAIN, "return_region") and not arguments
+    return name in (*PLAIN, *SIDECAR_PLAIN, "return_region", "meet_forgotten") and not arguments
 
 
 def parse(text):
@@ -184,7 +185,8 @@ def draw(seed):
     script = with_sidecars(Script(deployment, tuple(actions)), random.Random(f"sidecars {seed}"))
     script = with_scaling(script, random.Random(f"scaling {seed}"))
     script = with_freezes(with_regions(script, random.Random(f"regions {seed}")), random.Random(f"freezes {seed}"))
-    return with_swaps(with_growth(script, random.Random(f"growth {seed}")), random.Random(f"swaps {seed}"))
+    script = with_swaps(with_growth(script, random.Random(f"growth {seed}")), random.Random(f"swaps {seed}"))
+    return with_forgetting(script, random.Random(f"forgetting {seed}"))
 
 
 def across_regions(deployment, rng):
@@ -230,6 +232,15 @@ def with_swaps(script, rng):
         at = rng.randint(0, len(actions))
         swap = ("swap_addresses", rng.choice(TARGETS), str(rng.randrange(SERVERS_MAX)))
         actions[at:at] = swap, ("wait", str(rng.randint(0, 12)))
+    return Script(script.deployment, tuple(actions))
+
+
+def with_forgetting(script, rng):
+    if rng.random() >= 0.2:
+        return script
+    actions, at = list(script.actions), rng.randint(0, len(script.actions))
+    actions.insert(at, ("forget_running", "replica", str(rng.randrange(SERVERS_MAX))))
+    actions.insert(at + rng.randint(1, 5), ("meet_forgotten",))
     return Script(script.deployment, tuple(actions))
 
 

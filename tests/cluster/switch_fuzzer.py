@@ -13,7 +13,7 @@ import time
 
 from cutover_fuzzing import Writer, acknowledged, check_writes, main
 from expect import SERVERS
-from harness import LIMIT_FACTOR, Cluster, check_server_logs, wait_until
+from harness import LIMIT_FACTOR, Cluster, check, check_server_logs, wait_until
 from lifecycle_operator import attempt, happens, is_primary
 from lifecycle_script import FILES
 from processes import take_port
@@ -104,6 +104,15 @@ class Run:
                 attempt(other, "REPLICAOF", *replica.address)
         self.operator.note_primaries()
 
+    def restart(self, server, back):
+        """A rollback is not complete while a primary of a cluster is down, with or without the module."""
+        is_needed = back and self.deployment.kind == "cluster" and is_primary(server) and attempt(server, "DBSIZE")
+        self.operator.stop(server)
+        if is_needed:
+            text = self.operator.run_tool("--back")
+            check("Done" not in text and "Traceback" not in text, f"the tool overlooks that {server} is down:\n{text}")
+        server.start()
+
     def make_mistake(self, back):
         operator, server = self.operator, self.rng.choice(self.servers.servers)
         mistake = self.rng.choice(MISTAKES)
@@ -112,8 +121,7 @@ class Run:
         elif not self.may_restart(server):
             return
         elif mistake == "restart" and not (back and "replicaof" in server.config and is_primary(server)):
-            operator.stop(server)
-            server.start()
+            self.restart(server, back)
         elif mistake == "kill" and (not is_primary(server) or (not back and self.survives_a_kill(server))):
             server.kill()
             server.start()

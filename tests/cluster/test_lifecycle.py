@@ -142,6 +142,14 @@ PINNED = {
         kill primary 1
         start_all
         swap_server primary 0""",
+    "forgotten_replica": """
+        shards=2 replicas=1 files=dumps confirmed=no
+        forget_running replica 0
+        drain
+        write
+        meet_forgotten
+        wait 4
+        kill primary 0""",
     "full_disks": """
         shards=0 replicas=2 files=dumps confirmed=yes
         fill_disk_if_ok replica 0
