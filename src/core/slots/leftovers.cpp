@@ -1,7 +1,6 @@
 #include "core/slots/leftovers.hpp"
 
 #include <algorithm>
-#include <functional>
 
 #include "base/mutation.hpp"
 #include "core/failover/kinship.hpp"
@@ -42,14 +41,15 @@ bool Leftovers::claim_ceded_slots() {
 
 void Leftovers::tick() {
   if (!local_.primary_here || !operations_.may_follow(write_)) return;
-  if (settings_.region.empty()) {  // Only a forgotten server has leftover keys then.
-    const SlotSet in_use = slots_where(local_, log_.leftover(), std::not_fn(is_unused));
-    if (in_use.any()) write({leftover_write(local_, log_.leftover() & ~in_use)});
-    return;
-  }
+  const SlotSet leftover = slots_where(local_, log_.leftover(), is_unused);
+  if (!settings_.region.empty()) return follow_promotions(leftover);
+  if (leftover != log_.leftover()) write({leftover_write(local_, leftover)});
+}
+
+void Leftovers::follow_promotions(SlotSet leftover) {
   if (claim_ceded_slots()) return;
   const SlotSet open = log_.slots().where(moves_key_by_key), unused = log_.slots().where(is_unused);
-  SlotSet leftover = log_.leftover() & unused, being_taken;
+  SlotSet being_taken;
   ClaimNumber newest = 0;
   for (const auto& [promoted, founding] : local_.lineage.foundings()) {
     being_taken |= unclaimed(local_, promoted, founding.slots & open);

@@ -17,6 +17,7 @@ class Leftovers : Component {
   void tick();
 
  private:
+  void follow_promotions(SlotSet leftover);
   bool claim_ceded_slots();  // These two return whether they have begun a write.
   bool write(contract::Batch batch);
 
