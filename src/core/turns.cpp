@@ -17,7 +17,7 @@ void Turns::step(bool is_in_transaction) {
   node.view.set_own_primary(node.log.primaryship() ? std::optional(node.log.primaryship()->node)
                                                    : std::nullopt);
   changes.founder.join_winner();
-  changes.founder.return_to_waiting_shard();
+  changes.shard_return.step();
   changes.forgotten.step();
   changes.restart.step();
   parts.role.update_rights();

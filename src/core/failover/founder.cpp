@@ -24,23 +24,6 @@ contract::Batch first_slot_entries(const LocalNode& local, const Founding& found
   return batch;
 }
 
-// Outside that shard, the copy would grow stale, and `valkey-cli --cluster fix` could bring its deleted keys back.
-std::optional<ShardId> serving_shard_of_copy(const LocalNode& local) {
-  if (local.engine.report.keys == 0 || !VSWIM_RULE(forgotten_replica_returns)) return std::nullopt;
-  for (const auto& [shard, slots] : local.slots_by_shard()) {
-    if (local.copy.is_unchanged_copy_of(shard) && is_serving_shard(local, shard)) return shard;
-  }
-  return std::nullopt;
-}
-
-// A later history would not prove it, because a primary that restarts without its data begins one too.
-bool contains_copy(const LocalNode& local, const ShardId& shard, const DataVersion& version) {
-  if (!local.copy.is_unchanged_copy_of(shard)) return false;
-  DataCopy returned = local.copy;
-  returned.on_shard(shard);
-  return version.history == returned.version().history && version.offset >= returned.version().offset;
-}
-
 }  // namespace
 
 void Founder::found(bool by_user, const std::optional<PromotionRequest>& promotion) {
@@ -148,35 +131,6 @@ bool Founder::await_lost_successor() {
   return true;
 }
 
-// A forgotten node that joins the cluster again is the primary of a shard of its own. It stays there if it has keys that may not be
-// those of its former shard, because a sync would delete them.
-void Founder::return_to_waiting_shard() {
-  constexpr Duration check_interval = milliseconds(200);
-  if (!local_.primary_here || !local_.only_member() || log_.slots().owns_any() || now_ < next_return_check_)
-    return;
-  next_return_check_ = now_ + check_interval;
-  const auto waits = [&](const NodeId& node) {
-    return view_.info(node) != nullptr && std::ranges::count(view_.info(node)->awaits, local_.self()) > 0;
-  };
-  const auto members = live_members(local_);
-  const auto waiting = std::ranges::find_if(members, waits);
-  const bool is_awaited = waiting != members.end() && VSWIM_RULE(in_sync_holder_returns);
-  const auto source = is_awaited ? view_.member(*waiting)->shard : serving_shard_of_copy(local_);
-  if (!source || local_.lineage.founding(local_.shard()) != nullptr)
-    return;  // With that, it has left by a takeover.
-  const ShardId former = *source;
-  if (former == local_.shard() || !shard_is_empty(local_) || !uses_.relocation.is_ready()) return;
-  if (engine_.keys > 0 && !copy_.is_unchanged_copy_of(former)) return;
-  // A shard that does not wait for this node compares no copies, so its primary has to show first that it has all of this one.
-  if (!is_awaited && VSWIM_RULE(forgotten_copy_is_kept) && !has_just_answered(former)) {
-    next_return_check_ = now_ + seconds(2);
-    return;
-  }
-  out_.notice("this node returns to " + local_.name_of(former) +
-              (is_awaited ? ", which waits for it" : ", whose data it has"));
-  uses_.relocation.join(former);
-}
-
 void Founder::name_first_primary() {
   if (local_.leased() && uses_.restart.may_propose())
     log_.primaryship() ? resume_after_restart() : repeat_missing_record();
@@ -232,9 +186,7 @@ std::optional<status::Event> Founder::loss_by_joining(const ShardId& winner) con
 }
 
 void Founder::on_facts(const NodeId& from, const status::Facts& facts) {
-  const bool has_own_copy = facts.serves && contains_copy(local_, view_.member(from)->shard, facts.version);
-  if (has_own_copy) next_return_check_ = now_;
-  if (view_.member(from)->shard != uses_.kinship.winner() && !has_own_copy) return;
+  if (view_.member(from)->shard != uses_.kinship.winner()) return;
   // A shard without a quorum cannot admit this node.
   if (facts.lease_ms == 0 && VSWIM_RULE(takeover_winner_has_quorum)) return;
   heard_from_ = view_.member(from)->shard;

@@ -30,7 +30,6 @@ class Founder : Component {
   void found(bool by_user, const std::optional<PromotionRequest>& promotion = {});
   void name_first_primary();  // of a new shard, whether it replaces another or not
   void join_winner();
-  void return_to_waiting_shard();
   void on_facts(const NodeId& from, const status::Facts& facts);
 
  private:
@@ -45,7 +44,7 @@ class Founder : Component {
   bool has_founded_ = false;  // by this process
   bool has_resumed_ = false;
   ShardId heard_from_;
-  Instant heard_at_ = Instant::long_ago(), next_request_{}, next_return_check_{};
+  Instant heard_at_ = Instant::long_ago(), next_request_{};
 };
 
 }  // namespace vswim::core

@@ -7,6 +7,7 @@
 #include "core/failover/hand_over.hpp"
 #include "core/failover/missed_writes.hpp"
 #include "core/failover/responder.hpp"
+#include "core/failover/shard_return.hpp"
 #include "core/failover/substitution.hpp"
 
 namespace vswim::core {
@@ -35,6 +36,7 @@ struct PrimaryChanges {
   Kinship kinship{services};
   Founder founder{services, {rights, relocation, policy, discarded, proposer, restart, kinship}};
   ForgottenNode forgotten{services, rights};
+  ShardReturn shard_return{services, relocation};
   SwitchoverList switchover_list{services};
   ManualFailover manual{services, {proposer, eligibility, restart, kinship, founder, switchover_list}};
   Substitution substitution{services, {offsets, policy, eligibility, kinship, founder, manual}};

@@ -97,6 +97,12 @@ bool DataCopy::is_unchanged_copy_of(const ShardId& shard) const {
   return is_primary() && brought_ && brought_->owner == shard && brought_->version.known();
 }
 
+// A later history would not prove it, because a primary that restarts without its data begins one too.
+bool DataCopy::is_contained_in(const ShardId& shard, const DataVersion& version) const {
+  return is_unchanged_copy_of(shard) && version.history == brought_->version.history &&
+         version.offset >= brought_->version.offset;
+}
+
 bool DataCopy::belongs_to_shard() const {
   if (is_as_loaded() && !VSWIM_RULE(loaded_of)) return true;
   return owner_.value_or(first_shard_) == shard_;

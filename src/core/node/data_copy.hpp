@@ -46,6 +46,8 @@ class DataCopy {
   bool belongs_to_shard() const;
   // The server came from that shard, and has since been only the primary of a shard without slots.
   bool is_unchanged_copy_of(const ShardId& shard) const;
+  // It is such a copy, and a server of that shard with this version has all of it.
+  bool is_contained_in(const ShardId& shard, const DataVersion& version) const;
   const std::optional<ShardId>& owner() const { return owner_; }
   CopyGrade grade() const;
   DataVersion version() const;

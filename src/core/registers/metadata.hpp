@@ -54,14 +54,15 @@ struct NodeInfo {
   bool compares_versions = false;  // It understands the DataVersion in messages.
   bool slotless = false;           // its clients know nothing of slots (policy/policy.hpp)
   bool arbiter = false;
-  bool draining = false;              // It has swim.drain.
-  std::optional<bool> brings_keys{};  // into a set that forms; none: not known yet, or it has its place
-  bool brings_functions = false;      // into a set that forms
-  DataVersion brought{};              // of a set's server: the version of the files that it has loaded, and
-  ShardId brought_from{};             // whose they are, if that is known
-  bool loads_files = false;           // It has just started, and is loading its dump or append-only file.
-  std::vector<NodeId> awaits{};       // Its shard waits for these nodes, although they were forgotten.
-  DataVersion origin{};               // of a primary: the version that it had when it became the primary
+  bool draining = false;  // It has swim.drain.
+  std::optional<bool>
+      brings_keys{};  // of a server that has no place yet; a cluster's server only says if it has some
+  bool brings_functions = false;  // into a set that forms
+  DataVersion brought{};          // of a set's server: the version of the files that it has loaded, and
+  ShardId brought_from{};         // whose they are, if that is known
+  bool loads_files = false;       // It has just started, and is loading its dump or append-only file.
+  std::vector<NodeId> awaits{};   // Its shard waits for these nodes, although they were forgotten.
+  DataVersion origin{};           // of a primary: the version that it had when it became the primary
   // It has swim.follow, and became the primary with just the files that it had loaded. Without an origin, it may yet do so.
   bool resumed = false;
   std::uint16_t sentinel_port = 0;

@@ -168,6 +168,7 @@ void Requests::on_message(const NodeId& from, const Answer& response) {
   if (facts != nullptr && response.number == of_a_server) {
     if (facts->refusal == "BUSY") parts_.changes.manual.on_busy_primary(from);
     parts_.changes.founder.on_facts(from, *facts);
+    parts_.changes.shard_return.on_facts(from, *facts);
     return parts_.changes.substitution.on_facts(from, *facts);
   }
   const bool is_for_readiness = readiness_.round && readiness_.round->number == response.number;
