@@ -5,7 +5,7 @@ import time
 
 from expect import LIMIT_FACTOR, ROOT
 from lifecycle_operator import attempt, happens, is_primary
-from test_follow_sentinel import StockSentinel
+from test_follow_sentinel import StockSentinel, suspend_failover
 
 STEP_PAUSE_S = 0.5
 STOP_LIMIT_S = 15
@@ -135,6 +135,8 @@ class Operator:
             self.without_module(server)
             if port := self.sentinel_port(server):
                 self.start_sentinel(port, *self.named_in(found[1].replace(" ", ":")))
+                if "down-after-milliseconds" in text:
+                    suspend_failover(self.sentinels[port], text)
             return
         nodes = self.run_tool("--nodes-conf", f"{server.host}:{server.port}")
         if "myself" in nodes:

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A plain primary with two replicas, which stock Sentinels watch, becomes a set as tools/switch tells it, and what it was again.
 An application writes all the time through redis-py's Sentinel support, with the addresses that it was given at first."""
+import re
 import sys
 import threading
 
@@ -131,15 +132,21 @@ def restart_plain(server, primary, sentinel):
     sentinel.watch(primary)
 
 
+def suspend_failover(sentinel, advice):
+    sentinel.call("SENTINEL", "SET", NAME, *re.search(r"Set (down-after-milliseconds) (\d+)", advice).groups())
+
+
 def back(servers, beside, application, primary):
     """The new primary."""
     *replicas, arbiter = (server for server in servers if server is not primary)
     for replica in replicas:
-        switch(primary, f"replicaof {HOST} {primary.port}", 1, "--back")
+        advice = switch(primary, f"replicaof {HOST} {primary.port}", 1, "--back")
         restart_plain(replica, primary, beside[replica])
-    switch(primary, "Next: shut down the arbiters", 1, "--back")
+        suspend_failover(beside[replica], advice)
+    advice = switch(primary, "Next: shut down the arbiters", 1, "--back")
     end(arbiter)
     beside[arbiter].watch(primary)
+    suspend_failover(beside[arbiter], advice)
     application.goes_on("stock Sentinels watch again")
     equal(syncs(primary)[0], 0, f"full synchronizations of {primary}")
     switch(primary, f"old primary without the module: {HOST}:{primary.port}", 1, "--back", "--takeover")

@@ -7,6 +7,8 @@ from .deployment import Deployment, Kind, Server, list_addresses
 from .preflight import SPLIT_PUBSUB
 
 NODE_TIMEOUT_MS = 600_000  # The primaries do not answer on the native cluster bus, and must not count as failed meanwhile.
+# A Sentinel cannot demote a primary that runs the module, so it must not promote a replica before the handover.
+NO_EARLY_FAILOVER = f"Set down-after-milliseconds {NODE_TIMEOUT_MS} on each new Sentinel, to prevent an early failover."
 MANAGED_VALUES = ("Settings and users from SWIM.ALL are not in the servers' own files. If you have used it, first run "
                   "CONFIG REWRITE on every server, and ACL SAVE if they have an ACL file.")
 
@@ -35,7 +37,8 @@ def advise_back(deployment: Deployment, program: str) -> Advice:
         reminder += f" Remove the stopped servers with CLUSTER FORGET on every server: {', '.join(spares.values())}."
     if deployment.servers[0].standalone:
         reminder = " Run CONFIG REWRITE on each server, or correct replicaof in its file: the primary must not have that line. "
-        reminder += ("Enable the service of each Sentinel, so that it starts after a reboot." if deployment.sentinels() else
+        reminder += ("Set down-after-milliseconds back on each Sentinel, and enable its service for the next reboot."
+                     if deployment.sentinels() else
                      "If the old primary is missing from the list above, it has closed its port: restart it as a replica without "
                      "the module.")
     reminder += " Turn automatic restarts back on."
@@ -155,7 +158,8 @@ def step_before_handing_back(deployment: Deployment, program: str) -> str | None
     if idle := [server for server in deployment.of_kind(Kind.MEMBER, Kind.ARBITER) if server not in serving]:
         if not idle[0].standalone:
             return f"shut down the servers without slots one by one: {list_addresses(idle)}"
-        return f"shut down the arbiters one by one, and start a Sentinel on each sentinel port: {list_addresses(idle)}"
+        return (f"shut down the arbiters one by one, and start a Sentinel on each sentinel port: {list_addresses(idle)}\n"
+                f"{NO_EARLY_FAILOVER}")
     if alone := [primary for primary in serving if not deployment.successors_of(primary)]:
         silent = list_addresses(deployment.of_kind(Kind.SILENT))
         return (f"wait until a native replica has a link to each of: {list_addresses(alone)}"
@@ -180,6 +184,7 @@ def how_to_start_natively(server: Server, deployment: Deployment, program: str) 
         return (
             f"Start it without loadmodule and the swim.* lines, with: replicaof {primary}\n"
             f"If it had a sentinel port, start a Sentinel there that monitors {primary} under the same name."
+            + (f"\n{NO_EARLY_FAILOVER}" if primaries[0].kind is Kind.MEMBER else "")
         )
     return (
         f"    {program} --nodes-conf {server.address} {primaries[0].address} > nodes.new\n"
