@@ -19,6 +19,7 @@ constexpr const char* pause_ms = "3000";
 constexpr Duration certain_pause = milliseconds(2'500);  // The clock of the source may run faster.
 constexpr Duration longest_client_wait = seconds(1);
 constexpr Duration coordinator_timeout = seconds(5);
+constexpr Duration longest_stale_claim = seconds(30);  // A shard withdraws one after 10 s.
 constexpr Duration offset_interval = milliseconds(1), inspection_interval = milliseconds(300);
 
 const std::vector<std::string> read_info = {"INFO", "replication", "swim"}, read_nodes = {"CLUSTER", "NODES"};
@@ -130,6 +131,7 @@ void ShardCutover::begin(const FollowedShard& source) {
   record_ = {source};
   copy_ = Copy::follows;
   source_was_taken_ = has_ended_in_pause_ = false;
+  listed_elsewhere_since_ = Instant::never();
   source_peers_.clear();
   error_.clear();
 }
@@ -359,8 +361,16 @@ ShardCutover::Next ShardCutover::after_inspection(const source::ServerState& sta
   has_ended_in_pause_ = false;  // It serves again.
   const auto& slots = record_.source.slots;
   const bool may_write = (state.slots & slots).any() && VSWIM_UNIT_RULE(cutover_inspects);
-  if (!in.log_has_slots && (may_write || (state.slots_of_others & ~state.slots & slots).any()))
-    return Releasing{true};
+  const bool is_listed_elsewhere = (state.slots_of_others & ~state.slots & slots).any();
+  // After a deletion, gossip may list the slots at a shard that had them earlier, until that one withdraws its claim.
+  if (!in.log_has_slots && !may_write && is_listed_elsewhere && state.runs_module &&
+      VSWIM_UNIT_RULE(cutover_awaits_former_owner)) {
+    listed_elsewhere_since_ = std::min(listed_elsewhere_since_, in.now);
+    if (in.now < listed_elsewhere_since_ + longest_stale_claim)
+      return fail_unless_forced("it has given up its slots, but another shard there lists some of them",
+                                Inspecting{in.now + inspection_interval});
+  }
+  if (!in.log_has_slots && (may_write || is_listed_elsewhere)) return Releasing{true};
   if (!state.position) return std::nullopt;
   const SourceKind kind{state.is_standalone, state.runs_module};
   if (may_write) return Blocking{{kind, false}, std::nullopt};

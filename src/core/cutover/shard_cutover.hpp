@@ -196,6 +196,7 @@ class ShardCutover {
   Copy copy_ = Copy::follows;
   bool source_was_taken_ = false;    // Another standby has its slots, and may have taken writes since.
   bool has_ended_in_pause_ = false;  // The source primary did so while this server had all of its writes.
+  Instant listed_elsewhere_since_ = Instant::never();  // The source lists the slots at another shard.
   std::optional<FormerOwner> former_owner_;
   std::vector<ServerAddress> source_peers_;  // One of them may replace a source primary with the module.
   std::string error_;

@@ -19,6 +19,7 @@ struct Primary {
   SlotSet has = slots(0, 99);
   std::uint64_t offset = 500;
   bool paused = false, dead = false, open = false, migrates = false, forbids = false, plain = false;
+  bool runs_module = false;
   std::string beside;  // another line of its CLUSTER NODES
   std::vector<std::string> heard;
 
@@ -39,8 +40,9 @@ struct Primary {
         answer.replies.push_back(Reply::bulk(
             line(id_a, 1, "myself,master", " " + slots_text(has, 9) + (open ? " [3->-b]" : "")) + beside));
       } else if (said == "INFO replication") {
-        answer.replies.push_back(Reply::bulk(
-            "role:master\r\nmaster_replid:h\r\nmaster_repl_offset:" + std::to_string(offset) + "\r\n"));
+        answer.replies.push_back(
+            Reply::bulk("role:master\r\nmaster_replid:h\r\nmaster_repl_offset:" + std::to_string(offset) +
+                        "\r\n" + (runs_module ? "swim_role:primary\r\n" : "")));
       } else if (said == "CLUSTER GETSLOTMIGRATIONS" && migrates) {
         answer.replies.push_back(
             Reply{Reply::Array{Reply{Reply::Array{Reply::bulk("state"), Reply::bulk("replicating")}}}});
@@ -213,6 +215,29 @@ TEST_CASE("whoever finds a takeover in the log ends it on one side") {
     f.go(Stage::complete, true);
     f.run(1'000);
     CHECK(f.owned == slots(0, 99));
+  }
+}
+
+TEST_CASE("a cutover outlasts the claim of a shard that had its slots earlier") {
+  Follower follower;
+  follower.primary.runs_module = true;
+  follower.go(Stage::paused);
+  follower.primary.has.reset();
+  follower.primary.beside = line(id_b, 2, "master", " 0-99");
+  follower.cutover = {};
+  follower.run(11'000);
+  CHECK(follower.owned.none());
+  REQUIRE(follower.record);
+  SECTION("the claim is withdrawn") {
+    follower.primary.beside.clear();
+    follower.run(1'000);
+    CHECK(follower.owned == slots(0, 99));
+    CHECK_FALSE(follower.cutover.may_lack_writes());
+  }
+  SECTION("the slots have really moved there") {
+    follower.run(20'000);
+    CHECK(follower.owned.none());
+    CHECK_FALSE(follower.record);
   }
 }
 
