@@ -187,9 +187,8 @@ std::optional<Coordinator::Phase> Coordinator::advance(const Advancing& phase, c
         phase, "ERR some slots have not been taken over yet; SWIM.FOLLOW shows what they are waiting for");
   if (!is_time_to_send(in.now, resend_interval, phase.deadline, out)) return std::nullopt;
   for (const auto& node : pending) {
-    Request request{id_, phase.goal, false, force_};
-    if (force_) request.assignment = phase.successors.shards.at(node);
-    out.requests.emplace_back(node, std::move(request));
+    out.requests.emplace_back(node,
+                              Request{id_, phase.goal, false, force_, phase.successors.shards.at(node)});
   }
   return std::nullopt;
 }

@@ -31,7 +31,7 @@ struct Request {
   Stage goal = Stage::none;  // With none, the member only reports.
   bool abort = false, force = false;
   std::optional<FollowedShard>
-      assignment{};  // what the member takes in a forced cutover, if the source does not answer
+      assignment{};  // the slots that the member is expected to take; FORCE takes them if the source does not answer
   std::vector<ServerAddress> demote_to{};  // the servers that SWIM.FOLLOW DEMOTE names
 };
 

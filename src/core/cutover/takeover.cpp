@@ -268,6 +268,10 @@ void Takeover::obey(const Request& request) {
   if (!followed) followed = assignment;
   if (!followed) return;
   if (request.force) return machine_.force(*followed, assignment.value_or(*followed).slots);
+  // This server may know of a slot move that the coordinator has not seen, and the new owner may have no follower. The pause
+  // compares the coordinator's slots with those that the primary really has, so the cutover is then refused.
+  if (assignment && assignment->primary == followed->primary && !local_.cluster_has_slots())
+    followed = assignment;
   machine_.advance_to(request.goal, *followed);
 }
 

@@ -228,6 +228,16 @@ TEST_CASE("the coordinator lets no shard go on before all have reached a stage, 
   CHECK(coordinator.outcome()->error == "ERR nothing has changed: no");
 }
 
+TEST_CASE("the coordinator tells each follower which slots it expects at the source") {
+  Coordinator coordinator(1, false, Instant{});
+  const Coordinator::Input input{
+      Instant{}, {node('1')}, slots("0-9"), {{{"a", 1}, slots("0-9")}}, [](const Reports&) { return ""; }};
+  coordinator.step(input);
+  coordinator.on_report(node('1'), {.id = 1, .primary = "a:1"});
+  const auto requests = coordinator.step(input).requests;
+  CHECK(requests.at(0).second.assignment.value_or(FollowedShard{}).slots == slots("0-9"));
+}
+
 TEST_CASE("a forced cutover waits for a server that is starting before it gives up its slots") {
   Coordinator coordinator(1, true, Instant{});
   Coordinator::Input input{Instant{}, {node('1')}, slots("0-9"), {}, {}};
