@@ -14,12 +14,22 @@ KEY = f"{{{tag_of(0)}}}key"
 
 def forget_and_meet(primary, replica, node_id, restarts):
     """After a restart, the replica's dump no longer shows which shard its keys came from."""
+    def is_alone():
+        return "swim_role:primary" in replica.call("INFO", "swim")
+
+    def has_saved_alone():
+        """The other servers of a set may invite it back first, and then it has to be forgotten again."""
+        if follows(replica, primary):
+            primary.call("CLUSTER", "FORGET", node_id)
+        if is_alone():
+            replica.runs_longer_than(1, "it has begun a history of its own")
+            replica.save()
+            return is_alone()
+
     primary.call("CLUSTER", "FORGET", node_id)
-    wait_until(lambda: replica.replication().get("master_link_status") != "up", "the replica has left", 60)
+    wait_until(lambda: not follows(replica, primary), "the replica has left", 60)
     if restarts:
-        wait_until(lambda: "swim_role:primary" in replica.call("INFO", "swim"), "it has a shard of its own")
-        replica.runs_longer_than(1, "it has begun a history of its own")
-        replica.save()
+        wait_until(has_saved_alone, "it has saved its keys in a shard of its own", 90)
         replica.kill()
         replica.start()
     wait_until(lambda: primary.call("CLUSTER", "MEET", *replica.address), "it has joined again", 90)
