@@ -75,7 +75,8 @@ if(VSWIM_MUTATIONS)
   vswim_test(mutations mutations ${PROJECT_SOURCE_DIR}/tools/mutations --limit 1800)
   # For tools/mutations: all of unit_core would take minutes to compile.
   vswim_program(unit_cutover ${PROJECT_SOURCE_DIR}/tests/unit/core/test_cutover_model.cpp
-                ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
+                ${PROJECT_SOURCE_DIR}/tests/unit/core/test_cutover.cpp
+                ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core vswim_catch)
   vswim_program(unit_destruction ${PROJECT_SOURCE_DIR}/tests/unit/core/test_destruction.cpp
                 ${PROJECT_SOURCE_DIR}/tests/unit/core/mutation_switch.cpp LINKS vswim_core Catch2::Catch2WithMain)
   vswim_program(unit_votes ${PROJECT_SOURCE_DIR}/tests/unit/sentinel/votes_test.cpp
