@@ -264,18 +264,18 @@ class Run:
 
     def expect_drained_servers(self):
         """A lost server that is not forgotten still counts, so the cluster may keep a shard for which it has too few."""
-        def can_confirm(shard, shards):
+        def can_confirm(shard, nodes):
             """No server leaves a shard whose home would be left with too few servers to confirm writes."""
             if "home" not in shard or self.script.deployment.confirmed == "no":
                 return True
-            staying = [node for other in shards for node in other["nodes"]
+            staying = [node for node in nodes
                        if node.get("region") == shard["home"] and not node.get("draining") and not node.get("arbiter")]
             return len(staying) >= 2
 
         def is_stuck():
             shards = json.loads(self.status("JSON") or "{}").get("shards", [])
             nodes = [node for shard in shards for node in shard["nodes"]]
-            placed = {node["id"] for shard in shards if shard["slot_count"] and can_confirm(shard, shards)
+            placed = {node["id"] for shard in shards if shard["slot_count"] and can_confirm(shard, nodes)
                       for node in shard["nodes"]}
             draining = {attempt(server, self.operator.cluster, "MYID") for server in self.operator.servers_that_can_be_drained()}
             return all(node["answers"] for node in nodes) and placed & draining

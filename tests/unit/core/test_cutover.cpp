@@ -92,6 +92,11 @@ struct Follower {
     force ? cutover.force(shard, shard.slots) : cutover.advance_to(to, shard);
     run();
   }
+  void restart_with_slots_listed_elsewhere() {
+    primary.has.reset();
+    primary.beside = line(id_b, 2, "master", " 0-99");
+    cutover = {};
+  }
   bool nobody_or_one() const { return (owned & primary.has).none(); }
 };
 
@@ -199,9 +204,7 @@ TEST_CASE("whoever finds a takeover in the log ends it on one side") {
     CHECK_FALSE(f.primary.paused);
   }
   SECTION("they were moved to another primary there") {
-    f.primary.has.reset();
-    f.primary.beside = line(id_b, 2, "master", " 0-99");
-    f.cutover = {};
+    f.restart_with_slots_listed_elsewhere();
     f.run(1'000);
     CHECK(f.owned.none());
     CHECK_FALSE(f.record);
@@ -222,9 +225,7 @@ TEST_CASE("a cutover outlasts the claim of a shard that had its slots earlier") 
   Follower follower;
   follower.primary.runs_module = true;
   follower.go(Stage::paused);
-  follower.primary.has.reset();
-  follower.primary.beside = line(id_b, 2, "master", " 0-99");
-  follower.cutover = {};
+  follower.restart_with_slots_listed_elsewhere();
   follower.run(11'000);
   CHECK(follower.owned.none());
   REQUIRE(follower.record);
