@@ -75,6 +75,7 @@ class Run:
             server.config["swim.follow"] = list_of(self.serving)
         self.writers = [Writer(server) for server in self.servers]
         self.excused = set()
+        self.has_moved_keys = False  # since the standby was last in step
         self.has_diverged = False  # The standby may have far more keys than its source, and then asks before it drops them.
 
     def history(self):
@@ -114,6 +115,7 @@ class Run:
 
     def move_slot(self, _):
         slot = slot_of(self.rng.choice(TAGS)) + self.rng.choice((0, 0, 1))
+        self.has_moved_keys |= slot in map(slot_of, TAGS)
         primaries = [server for server in self.serving if is_primary(server)]
         for source, target in zip(primaries, reversed(primaries)):
             if attempt(source, "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", slot, slot, "NODE", attempt(target, "CLUSTER", "MYID")):
@@ -139,14 +141,18 @@ class Run:
 
     # -- the operator's steps
 
+    def resync_where_asked(self):
+        for server in self.standby:
+            if "SWIM.FOLLOW RESYNC" in str(report_of(server).get("missing")) and attempt(server, "SWIM.FOLLOW", "RESYNC"):
+                self.note(f"RESYNC ({server})")
+
     def is_in_step(self):
         def has_its_place(server):
             has_met_all = f"cluster_known_nodes:{len(self.standby)}\r" in (attempt(server, "CLUSTER", "INFO") or "")
             return has_met_all and "master_link_status:up" in (attempt(server, "INFO", "replication") or "")
 
-        for server in self.standby if self.has_diverged else ():
-            if "SWIM.FOLLOW RESYNC" in str(report_of(server).get("missing")) and attempt(server, "SWIM.FOLLOW", "RESYNC"):
-                self.note(f"RESYNC ({server})")
+        if self.has_diverged:
+            self.resync_where_asked()
         return all(has_its_place(server) and report_of(server).get("state") == "ready" for server in self.standby)
 
     def take_over(self, *force):
@@ -155,6 +161,9 @@ class Run:
         if named := re.search(r":(\d+) \(\w+\) has a newer copy", reply):
             newer = self.standby.by_port(int(named[1]))
             self.note(f"CLUSTER FAILOVER TAKEOVER ({newer}): {attempt(newer, 'CLUSTER', 'FAILOVER', 'TAKEOVER')}")
+        # A follower that has missed the move of most of its keys cannot tell that from a loss of data at its source.
+        if self.has_moved_keys and "RESYNC" in reply and not force:
+            self.resync_where_asked()
         # Its follower may have been on the way to another shard. A write that any server had still counts as lost.
         if missing := re.search(r"a copy of slots ([\d,-]+)\. Start their follower", reply):
             bounds = [bound for part in missing[1].split(",") for bound in (part.split("-") * 2)[:2]]
@@ -276,7 +285,7 @@ class Run:
         self.standby.start()
         for _ in range(PROMOTIONS):
             self.insist(self.is_in_step, "the standby is in step")
-            self.has_diverged = False
+            self.has_diverged = self.has_moved_keys = False
             self.disturb(3)
             self.promote()
             self.check_writes()
