@@ -123,6 +123,25 @@ def test_a_spare_server_follows_a_new_shard():
     equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
 
 
+def test_a_slot_does_not_go_to_the_follower_of_its_former_owner():
+    """The new owner deletes its slots, as in a cutover, and fails over. Then the claim with the higher shard id wins."""
+    source = source_cluster(2, replicas=1)
+    standby = standby_of(source, 2)
+    taker, giver = sorted(source[:2], key=lambda server: server.call("CLUSTER", "MYSHARDID"))
+    first = min(giver.nodes()[giver.id()].slots())
+    had = taker.call("DBSIZE")
+    wait_until(lambda: giver.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", first, first + 4000, "NODE", taker.id()), "the move")
+    wait_until(lambda: first in taker.nodes()[taker.id()].slots() and taker.call("DBSIZE") > had, "the slots have moved")
+    wait_until(lambda: key_counts(standby) == key_counts(source[:2]), "the standby has followed the move")
+    giver.runs_longer_than(1, "the standby has read the new topology")
+    taker.call("CLUSTER", "DELSLOTS", *taker.nodes()[taker.id()].slots())
+    taker.terminate()
+    taker.wait_exit()
+    giver.runs_longer_than(2, "the standby has read the topology again")
+    promote_by_force(standby)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+
+
 def test_the_switch_tool_does_not_take_a_standby_for_a_migration():
     source = source_cluster(1, replicas=1)
     standby = standby_of(source, 2)

@@ -101,6 +101,11 @@ std::string cluster_info(const Components& c, Instant now) {
   if (const auto generation = cutover::generation(c.local); generation != 0)
     number("swim_takeover_generation", generation);
   if (c.cutover.following.has_given_up_slots()) number("swim_gave_up_slots", 1);
+  // Gossip still has this shard's claim to these, and lists them here again if their new owner deletes them.
+  if (const SlotSet former =
+          c.lingering.claims().owned() & ~c.lingering.deleted() & ~c.local.log.slots().owned();
+      former.any())
+    add("swim_former_slots", slots_text(former, slot_count));
   if (c.cutover.following.is_follower())
     add("swim_follow_lag_ms", std::to_string(c.cutover.following.lag(now).value_or(milliseconds(-1)).ms()));
   if (!c.local.settings.region.empty()) {

@@ -201,17 +201,21 @@ ShardCutover::Next ShardCutover::advance(const Pausing& phase, const Input& in, 
                               read_info,
                               try_deletion,
                               try_config_set,
+                              {"CLUSTER", "INFO"},
                               {"CLUSTER", "GETSLOTMIGRATIONS"}},
                              out);
   if (!response) return std::nullopt;
   const std::string error(response->error.empty() ? error_of_pause(response->replies) : response->error);
   if (!error.empty()) return fail_unless_forced(error, Releasing{});
-  const auto state = source::parse_server_state(response->replies[2], response->replies[1]);
+  auto state = source::parse_server_state(response->replies[2], response->replies[1]);
   if (!state || !state->position) {
     const std::string reason = "it is no longer a primary";
     return in.source_failed_over ? fail(reason, Releasing{}) : fail_unless_forced(reason, Releasing{});
   }
   note_peers(*state);
+  const SlotSet former = source::former_slots_in(reply_text(response->replies[5]));
+  state->slots &= ~former;
+  state->slots_of_others |= former;
   const auto& slots = record_.source.slots;
   const bool were_deleted = state->slots.none() && (state->slots_of_others & slots).none();
   if (were_deleted && !in.cluster_has_slots && !order_.forced_slots)

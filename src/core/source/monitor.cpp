@@ -136,6 +136,11 @@ void Monitor::ignore_former_owners() {
 }
 
 void Monitor::finish_round(Instant now) {
+  // The follower of such a primary would otherwise take over slots whose keys it does not have.
+  if (round_->is_outdated) {
+    round_->topology.reset();
+    last_error_ = "it lists slots at a primary that has given them away";
+  }
   ignore_former_owners();
   has_lost_source_ = !round_->topology;
   if (round_->topology) {
@@ -241,6 +246,7 @@ void Monitor::on_primary(const ServerAddress& server, const ServerResponse& resp
     const auto cluster_info =
         round_->topology->runs_module && response.replies.size() > 1 ? reply_text(response.replies[1]) : "";
     shard.is_resuming = info_value(cluster_info, "swim_primary_here") == "0";
+    round_->is_outdated |= (former_slots_in(cluster_info) & shard.slots).any();
     // Other servers list the slots that a primary has given up for some more seconds.
     if (lacks_own_slots(shard, cluster_info, round_->listed_slots)) {
       shard.answers = false;

@@ -66,7 +66,8 @@ class Monitor {
     std::set<ServerAddress> tried_primaries{};  // that replicas and standbys have named
     std::string sought_run_id{};  // of a standalone primary whose name in the settings is being looked for
     std::set<ServerAddress> empty_peers{};
-    SlotSet listed_slots{};                   // for any node of the topology
+    SlotSet listed_slots{};    // for any node of the topology
+    bool is_outdated = false;  // The topology lists slots at a primary that has handed them to another one.
     std::set<ServerAddress> former_owners{};  // primaries whose slots only other servers still list
     std::vector<NativeServer> native_servers{};
     std::set<ServerAddress> busy_servers{};

@@ -148,6 +148,10 @@ std::uint64_t generation_in(const Reply& cluster_info) {
   return info_number(reply_text(cluster_info), "swim_takeover_generation");
 }
 
+SlotSet former_slots_in(std::string_view cluster_info) {
+  return parse_slot_list(info_value(cluster_info, "swim_former_slots")).value_or(SlotSet{});
+}
+
 bool lists_open_migration(const Reply& reply) {
   const auto* jobs = std::get_if<Reply::Array>(&reply.value);
   return jobs != nullptr && std::ranges::any_of(*jobs, [](const Reply& job) {

@@ -50,6 +50,8 @@ std::optional<ServerState> parse_server_state(const Reply& info, const Reply& no
 std::vector<ServerAddress> other_servers_of_shard(const ServerState& state);
 // The number of takeovers that have led to the slots of a server with the module, or 0 if it does not tell.
 std::uint64_t generation_in(const Reply& cluster_info);
+// A primary with the module has handed these to another shard, although CLUSTER NODES may list them as its own.
+SlotSet former_slots_in(std::string_view cluster_info);
 bool lists_open_migration(
     const Reply& reply);  // of CLUSTER GETSLOTMIGRATIONS, which older servers do not have
 
