@@ -220,11 +220,14 @@ bool Takeover::source_answers_for(const SlotSet& slots) const {
 bool Takeover::source_has_failed_over() const {
   const auto& followed = machine_.record().source;
   const auto* topology = uses_.following.topology();
-  return topology != nullptr && !uses_.following.monitor().has_lost_source() &&
-         std::ranges::any_of(topology->shards, [&](const source::Shard& shard) {
-           return shard.answers && !shard.is_resuming && shard.primary != followed.primary &&
-                  (shard.slots & followed.slots).any();
-         });
+  if (topology == nullptr || uses_.following.monitor().has_lost_source()) return false;
+  // A topology in which the primary still serves shows no failover. It may be older than the arrival of some of its slots.
+  const auto* own = topology->with_primary(followed.primary);
+  if (own != nullptr && own->answers && !own->is_resuming) return false;
+  return std::ranges::any_of(topology->shards, [&](const source::Shard& shard) {
+    return shard.answers && !shard.is_resuming && shard.primary != followed.primary &&
+           (shard.slots & followed.slots).any();
+  });
 }
 
 // Once another shard has taken its slots from the source, the cutover cannot be undone. But if the source serves those slots too,
