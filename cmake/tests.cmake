@@ -1,7 +1,7 @@
 # One ctest entry for each test program or script. The parts of tools/test select entries by label, and
 # "ninja label_unit" builds what "ctest -L unit" runs. Timeouts only end tests that hang.
 
-foreach(label unit threads host property scenarios mutations cluster failover)
+foreach(label unit threads host property scenarios sample mutations cluster failover)
   add_custom_target(label_${label})
 endforeach()
 
@@ -59,6 +59,11 @@ if(VSWIM_UNIT_TESTS)
   # For ThreadSanitizer: the machines and the simulator have no threads.
   add_dependencies(label_threads unit_runtime)
   set_property(TEST unit_runtime APPEND PROPERTY LABELS threads)
+  # For AddressSanitizer in CI: the layers that handle raw memory and outside input. The sampled scenarios run the others.
+  foreach(layer base seal wire sentinel runtime module)
+    add_dependencies(label_sample unit_${layer})
+    set_property(TEST unit_${layer} APPEND PROPERTY LABELS sample)
+  endforeach()
 endif()
 # It has a Cluster, and so have the tests that it would be compiled with.
 set_source_files_properties(${PROJECT_SOURCE_DIR}/tests/unit/core/test_status_verdict.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
@@ -66,7 +71,9 @@ vswim_catch(property property property sim)
 
 add_dependencies(label_scenarios simulate)
 vswim_pytest(scenarios scenarios tests/simulator/test_scenarios.py::test_scenario)
-set_tests_properties(scenarios PROPERTIES COST 1000) # Under a sanitizer it takes longest, so it starts first.
+add_dependencies(label_sample simulate)
+vswim_pytest(scenarios.sample sample tests/simulator/test_scenarios.py::test_sampled_scenario)
+set_tests_properties(scenarios scenarios.sample PROPERTIES COST 1000) # Under a sanitizer they take longest, so they start first.
 vswim_pytest(seeds.fixed seeds tests/simulator/test_seeds.py -k fixed)
 set_tests_properties(seeds.fixed PROPERTIES TIMEOUT 7200) # It yields the processors to the server tests.
 vswim_pytest(seeds.fresh fresh tests/simulator/test_seeds.py -k fresh)
@@ -99,7 +106,7 @@ endif()
 vswim_pytest(tools tools tests/tools)
 
 vswim_test(lint lint ${PROJECT_SOURCE_DIR}/tools/lint --scripts)
-vswim_test(lint.sources lint ${PROJECT_SOURCE_DIR}/tools/lint fe1052b2) # Older lines have passed already.
+vswim_test(lint.sources lint ${PROJECT_SOURCE_DIR}/tools/lint c8c21ca3) # Older lines have passed already.
 set_tests_properties(lint lint.sources PROPERTIES RESOURCE_LOCK mypy_cache)
 vswim_test(tidy tidy ${PROJECT_SOURCE_DIR}/tools/lint --all)
 vswim_test(libfuzzer libfuzzer ${PROJECT_SOURCE_DIR}/tools/fuzz)

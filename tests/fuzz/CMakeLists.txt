@@ -42,7 +42,8 @@ foreach(target IN LISTS targets)
     set(count ${heavy_mutations})
   endif()
   add_dependencies(label_unit replay_${target})
-  vswim_test(fuzz.${target} "unit;fuzz" $<TARGET_FILE:replay_${target}> ${corpus} ${count})
+  add_dependencies(label_sample replay_${target})
+  vswim_test(fuzz.${target} "unit;fuzz;sample" $<TARGET_FILE:replay_${target}> ${corpus} ${count})
   set_tests_properties(fuzz.${target} PROPERTIES WORKING_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}) # It saves each input there.
 endforeach()
 

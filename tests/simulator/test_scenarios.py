@@ -11,6 +11,12 @@ def test_scenario(simulate, name):
     simulate("scenario", SCENARIOS[name])
 
 
+@pytest.mark.parametrize("name", list(SCENARIOS)[::10])
+def test_sampled_scenario(simulate, name):
+    """CI runs these under AddressSanitizer, which would take too long for all scenarios."""
+    simulate("scenario", SCENARIOS[name])
+
+
 @pytest.mark.parametrize("name", [name for name, path in SCENARIOS.items() if "# red under:" in path.read_text()])
 def test_scenario_fails_without_its_rules(simulate, name):
     """This needs the mutation build."""

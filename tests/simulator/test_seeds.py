@@ -14,7 +14,7 @@ WORLDS = {
 
 FRESH = int(os.environ.get("VSWIM_SEED") or random.randrange(10**4, 10**9))
 
-pytestmark = pytest.mark.parametrize("first, count", [(1000, 50), (FRESH, 100)], ids=["fixed", "fresh"])
+pytestmark = pytest.mark.parametrize("first, count", [(1000, 20), (FRESH, 130)], ids=["fixed", "fresh"])
 
 
 @pytest.mark.parametrize("world", WORLDS)

@@ -79,7 +79,8 @@ def test_a_misspelt_test_name_fails():
 @pytest.mark.parametrize("arguments, parts, setup", [
     ("", "unit simulator house servers", "test"),
     ("--quick --asan --no-setup", "unit simulator house asan", None),
-    ("--ci", "unit simulator house servers lint model seeds mutations asan tsan", "ci"),
+    ("--ci", "unit simulator house servers lint model seeds mutations asan-sample tsan", "ci"),
+    ("--quick --asan --tidy", "unit simulator house asan tidy", "ci"),
     ("--release fuzz compat", "compat fuzz", "release"),
     ("-L model -j4", "unit simulator house servers lint model seeds mutations", "ci"),
     ("-N house --tests-regex=format -E unit", "house", "ci"),

@@ -120,7 +120,8 @@ def parse(arguments: list[str], in_ci: bool = False) -> Request:
     if not parts:
         parser.error("--quick leaves out all the parts that were named")
     # A pattern can select any test, but only an explicit request installs what the release tier needs.
-    levels = [tier, min(reached, "ci", key=TIERS.index), *(part.tier or "ci" for part in parts if part.name in requested)]
+    levels = [tier, min(reached, "ci", key=TIERS.index)]
+    levels += [part.setup or part.tier or "ci" for part in parts if part.name in requested]
     needed = max(levels, key=TIERS.index)
     setup = None if options.no_setup else needed.replace("default", "test")
     repeats_some = bool(last and set(arguments) - {"--rerun-failed", "--no-setup"})

@@ -14,6 +14,7 @@ class Part:
     preset: str = "release"
     servers: bool = False  # It runs real servers, which mostly wait, so more tests run at once than there are processors.
     only_computes: bool = False  # No delay can make it fail, so it may run at the lowest priority beside the servers.
+    setup: str | None = None  # the tier whose programs tools/setup must install for it, if that is not its own
 
 
 PARTS = (
@@ -26,11 +27,13 @@ PARTS = (
     Part("seeds", "ci", "more fixed seeds, in several kinds of simulated cluster", "seeds", ("simulate",), only_computes=True),
     Part("mutations", "ci", "checks that the tests notice a missing safety rule", "mutations", ("label_mutations",),
          "mutation"),
-    Part("asan", "ci", "unit tests, scenarios and a failover under ASan and UBSan", "unit|scenarios|failover",
-         ("label_unit", "label_scenarios", "label_failover"), "asan"),
+    Part("asan-sample", "ci", "a sample of the unit tests and scenarios, and a failover, under ASan and UBSan",
+         "sample|failover", ("label_sample", "label_failover"), "asan"),
     Part("tsan", "ci", "the runtime's unit tests and a failover under TSan", "threads|failover",
          ("label_threads", "label_failover"), "tsan"),
-    Part("fresh-seeds", "release", "800 random seeds in the simulator", "fresh", ("simulate",)),
+    Part("asan", "release", "all unit tests and scenarios, and a failover, under ASan and UBSan", "unit|scenarios|failover",
+         ("label_unit", "label_scenarios", "label_failover"), "asan", setup="ci"),
+    Part("fresh-seeds", "release", "random seeds, in several kinds of simulated cluster", "fresh", ("simulate",)),
     Part("dependencies", "release", "checks in the object files which folders use which", "dependencies",
          ("vswim_core", "vswim_module"), "objects"),
     Part("separate", "release", "unit tests, with each file compiled separately", "unit", ("all",), "separate"),
