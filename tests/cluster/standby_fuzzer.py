@@ -182,7 +182,7 @@ class Run:
         self.note(f"DEMOTE: {reply}")
         return reply == "OK"
 
-    def restart_primary_in_pause(self):
+    def disturb_in_pause(self, action):
         """The window is a few milliseconds long, so this watches the logs of the followers."""
         def pauses():
             return sum(server.log().count("writes are paused at") for server in self.standby)
@@ -194,13 +194,13 @@ class Run:
             while pauses() == before and not attempted.done():
                 time.sleep(0.0005)
             time.sleep(delay_s)
-            self.restart(victim)
+            action(victim)
             attempted.result()
-        self.note(f"restart during the takeover ({victim})")
+        self.note(f"{action.__name__} during the takeover ({victim})")
 
     def promote_in_order(self):
-        if self.rng.random() < 0.4:
-            self.restart_primary_in_pause()
+        if (chance := self.rng.random()) < 0.7:
+            self.disturb_in_pause(self.restart if chance < 0.4 else self.move_slot)
         self.insist(self.take_over, "the standby takes over")
         self.serving, self.standby = self.standby, self.serving
 

@@ -1,5 +1,7 @@
 #!/usr/bin/python3
 """A standby keeps its copy, can be promoted, and keeps its fence up, also when several things go wrong together."""
+import contextlib
+import re
 import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -21,6 +23,8 @@ from test_standby import (
 )
 
 pytestmark = pytest.mark.module_only("a native cluster cannot follow another one")
+
+FIRST_SLOT_DELETION = b"DELSLOTSRANGE\r\n$1\r\n0\r\n"
 
 
 def filled_native_source(shards, config=None):
@@ -363,29 +367,60 @@ def test_a_forced_promotion_succeeds_if_only_a_former_primary_of_the_source_surv
     wait_until(lambda: len(writable_halves(standby)) == 2, "all slots are served")
 
 
+@contextlib.contextmanager
+def gate_before(primary, source):
+    """The primary announces the port of a proxy, which can hold back a request of its follower."""
+    gate = Gate(primary, take_port())
+    gate.start()
+    try:
+        primary.call("CONFIG", "SET", "cluster-announce-port", gate.port)
+        wait_until(lambda: all(f":{gate.port}@" in one.call("CLUSTER", "NODES") for one in source), "the gate is known")
+        yield gate
+    finally:
+        gate.ended.set()
+        gate.released.set()
+
+
 @pytest.mark.parametrize("end", [shut_down, Server.kill], ids=["shutdown", "kill"])
 def test_a_promotion_completes_if_the_source_fails_over_before_it_confirms_that_its_slots_are_deleted(end):
     source = source_cluster(1, replicas=2)
-    gate = Gate(source[0], take_port())
-    gate.start()
-    try:
-        source[0].call("CONFIG", "SET", "cluster-announce-port", gate.port)
-        wait_until(lambda: all(f":{gate.port}@" in one.call("CLUSTER", "NODES") for one in source), "the gate is known")
+    with gate_before(source[0], source) as gate:
         (follower,) = standby_of(source, 1)
         wait_until(lambda: key_counts(source) == [KEYS], "the replicas of the source have all keys")
-        gate.step = (b"DELSLOTSRANGE\r\n$1\r\n0\r\n", True)
+        gate.step = (FIRST_SLOT_DELETION, True)
         with ThreadPoolExecutor() as pool:
             reply = pool.submit(command_takeover, follower)
             check(gate.reached.wait(30), "the source deletes its slots")
             end(source[0])
             check(not reply.result().startswith("OK, but"), "no loss is reported")
         wait_until(lambda: attempt(follower, "SET", "after", 1), "the standby serves", 60)
-    finally:
-        gate.ended.set()
-        gate.released.set()
     equal(missing_keys([follower.address], source.keys), [], "keys that are lost")
     equal(writable_halves(source), [], "the slots that the source serves")
     equal(follower.log().count("writes are paused at"), 1, "the attempts, of which none may be undone")
+
+
+@pytest.mark.parametrize("pause_expires", [False, True])
+def test_no_slots_move_to_a_source_shard_that_has_already_been_taken_over(pause_expires):
+    source = source_cluster(2)
+    for server in source:
+        server.call("CONFIG", "SET", "cluster-require-full-coverage", "no")
+    with ThreadPoolExecutor() as pool, gate_before(source[0], source) as gate:
+        standby = standby_of(source, 2)
+        gate.step = (FIRST_SLOT_DELETION, False)
+        attempted = pool.submit(command_takeover, standby[0])
+        check(gate.reached.wait(30), "the first shard is about to delete its slots")
+        wait_until(lambda: any("have come here" in server.log() for server in standby), "the second shard is taken over")
+        target = wait_until(lambda: attempt(source[1], "CLUSTER", "MYID"), "its old primary answers again")
+        source[0].call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 4000, "NODE", target)
+        outcome = wait_until(lambda: re.search(r"export of slots 0-4000 \S+ (.+)", source[0].log()), "the migration ends")
+        if pause_expires:
+            source[0].connect(timeout_s=30).ask("SET", "b", 1)  # The reply comes at the end of the pause.
+        gate.released.set()
+        attempted.result()
+        wait_until(lambda: len(writable_halves(standby)) == 2, "the standby serves all slots", 60)
+    equal(missing_keys(standby.addresses, source.keys), [], "keys that are lost")
+    equal(writable_halves(source), [], "the slots that the source serves")
+    check("has deleted all of its slots" in outcome[1], outcome[1])
 
 
 def test_a_standby_follows_the_successor_of_an_idle_primary_that_is_slow_to_shut_down():

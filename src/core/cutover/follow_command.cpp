@@ -4,6 +4,7 @@
 #include "base/mutation.hpp"
 #include "base/text.hpp"
 #include "core/node/peers.hpp"
+#include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 #include "core/routing/endpoints.hpp"
 

@@ -128,14 +128,6 @@ bool Following::leads_shard() const {
   return local_.is_named() && log_.primary_right() && local_.leased() && restart_.may_serve();
 }
 
-SlotSet unserved_slots(const LocalNode& local) {
-  SlotSet slots;
-  for (const auto& range : local.table.stretches) {
-    if (!local.owner_of(range.first)) add_range(slots, range);
-  }
-  return slots;
-}
-
 // Gossip lists deleted slots for some more seconds. The log of this shard shows at once that it has none.
 bool has_lost_its_slots(const LocalNode& local) {
   const SlotSet unserved = unserved_slots(local);

@@ -91,7 +91,6 @@ class Following : Component {
   } s_;
 };
 
-SlotSet unserved_slots(const LocalNode& local);   // They have no owner in this cluster.
 bool has_lost_its_slots(const LocalNode& local);  // Another cluster may have taken over from this one.
 
 }  // namespace vswim::core::cutover

@@ -3,6 +3,7 @@
 #include <iterator>
 
 #include "core/node/peers.hpp"
+#include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 #include "core/routing/endpoints.hpp"
 

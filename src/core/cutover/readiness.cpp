@@ -1,5 +1,6 @@
 #include "core/cutover/readiness.hpp"
 
+#include "core/node/slot_batch.hpp"
 #include "core/protocol/json.hpp"
 #include "core/routing/endpoints.hpp"
 

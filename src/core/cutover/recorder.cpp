@@ -1,6 +1,7 @@
 #include "core/cutover/recorder.hpp"
 
 #include "base/text.hpp"
+#include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 
 namespace vswim::core::cutover {

@@ -1,5 +1,6 @@
 #include "core/cutover/safeguards.hpp"
 
+#include "core/node/slot_batch.hpp"
 #include "core/node/source_records.hpp"
 
 namespace vswim::core::cutover {

@@ -27,6 +27,12 @@ SlotSet left_of_copy(const LocalNode& local, const ImportRegister& reg) {
                                                                  : SlotSet{};
 }
 
+// A cutover deletes the slots of each source shard. It would miss any slot that moved to such a shard afterwards.
+bool has_deleted_its_slots(const LocalNode& local) {
+  if (local.log.slots().owns_any() || local.every_slot_has_owner()) return false;
+  return slots_where(local, unserved_slots(local), [](const SlotEntry& one) { return one.claim != 0; }).any();
+}
+
 }  // namespace
 
 const ImportRegister* Imports::logged(const JobId& id) const {
@@ -64,6 +70,9 @@ void Imports::step_taking(const JobId& id, const ImportRegister& reg, Job& job) 
     error = "Timed out after too long with no interaction";
   if (error.empty() && successor_of(local_, reg.source) && VSWIM_RULE(import_from_replaced_shard))
     error = "a takeover has replaced the source";
+  if (error.empty() && has_deleted_its_slots(local_) && VSWIM_RULE(import_after_deletion))
+    error =
+        "it has deleted all of its slots, and some are still unassigned; another cluster may have taken over";
   if (!error.empty() && !holds<Activating>(job.attempt.phase)) return give_up(id, reg, job);
   step_attempt(id, reg, job);
 }

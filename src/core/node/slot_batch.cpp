@@ -37,6 +37,14 @@ SlotSet slots_where(const LocalNode& local, const SlotSet& among,
   return found;
 }
 
+SlotSet unserved_slots(const LocalNode& local) {
+  SlotSet slots;
+  for (const auto& range : local.table.stretches) {
+    if (!local.owner_of(range.first)) add_range(slots, range);
+  }
+  return slots;
+}
+
 SlotSet with_keys(const LocalNode& local, SlotSet slots) {
   for (const Slot slot : slot_list(slots)) slots[slot] = local.counts.keys[slot] != 0;
   return slots;

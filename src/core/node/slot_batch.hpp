@@ -16,6 +16,7 @@ contract::Write leftover_write(const LocalNode& local, const SlotSet& slots);
 SlotSet slots_where(const LocalNode& local, const SlotSet& among,
                     const std::function<bool(const SlotEntry&)>& is);
 SlotSet with_keys(const LocalNode& local, SlotSet slots);  // those among them that hold any here
+SlotSet unserved_slots(const LocalNode& local);            // They have no owner in this cluster.
 // A set does not count the keys of each slot, so all of its keys are attributed to any of them.
 std::uint64_t count_keys(const LocalNode& local, const SlotSet& slots);
 std::vector<Slot> slot_list(const SlotSet& slots);
