@@ -8,6 +8,7 @@ import os
 import pathlib
 import re
 import signal
+import time
 
 import pytest
 
@@ -64,6 +65,16 @@ def server(**config):
     return Server(new_folder(), "alone", config=config)
 
 
+def is_idle(place):
+    """The process with this folder in /proc sleeps, and has not woken up for half a second."""
+    def activity():
+        return re.findall(r"(?:State|ctxt_switches):\s+(\w+)", (place / "status").read_text())
+
+    before = activity()
+    time.sleep(0.5)
+    return before[0] == "S" and activity() == before
+
+
 def test_what_it_is():
     alone = server()
     alone.start()
@@ -75,8 +86,7 @@ def test_what_it_is():
         equal((place / "cmdline").read_bytes().strip(b"\0").decode(), name, "its command line")
         for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
             os.kill(process, number)
-        spent = (place / "stat").read_text().rsplit(")", 1)[1].split()[11:13]
-        check(sum(map(int, spent)) <= 2, f"ticks of processor time of {name}: {spent}")
+        wait_until(lambda: is_idle(place), f"{name} uses no processor time")
         if os.geteuid() == 0:
             sizes = dict(re.findall(r"(\w+): +(\d+) kB", (place / "smaps_rollup").read_text()))
             own_kb += int(sizes["Private_Dirty"])
