@@ -29,7 +29,7 @@ SlotSet left_of_copy(const LocalNode& local, const ImportRegister& reg) {
 
 // A cutover deletes the slots of each source shard. It would miss any slot that moved to such a shard afterwards.
 bool has_deleted_its_slots(const LocalNode& local) {
-  if (local.log.slots().owns_any() || local.every_slot_has_owner()) return false;
+  if (local.log.slots().owns_any()) return false;
   return slots_where(local, unserved_slots(local), [](const SlotEntry& one) { return one.claim != 0; }).any();
 }
 
