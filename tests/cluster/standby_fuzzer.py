@@ -36,12 +36,14 @@ class Deployment:
     shards: int
     sizes: tuple  # the numbers of servers in the two clusters
     files: str
+    requires_full_coverage: str
 
 
 def draw(rng):
     shards = rng.randint(1, 2)
     sizes = tuple(rng.randint(shards, shards + 2) for _ in range(2))
-    return Deployment(rng.choice(USABLE), shards, sizes, rng.choice(("dumps", "dumps", "everysec", "always")))
+    version, files = rng.choice(USABLE), rng.choice(("dumps", "dumps", "everysec", "always"))
+    return Deployment(version, shards, sizes, files, rng.choice(("yes", "no")))
 
 
 def report_of(server):
@@ -68,8 +70,8 @@ class Run:
     def __init__(self, seed):
         self.rng, self.events = random.Random(seed), []
         self.deployment = deployment = draw(self.rng)
-        self.serving, self.standby = (Cluster(size, FILES[deployment.files], version=deployment.version)
-                                      for size in deployment.sizes)
+        config = FILES[deployment.files] | {"cluster-require-full-coverage": deployment.requires_full_coverage}
+        self.serving, self.standby = (Cluster(size, config, version=deployment.version) for size in deployment.sizes)
         self.servers = [*self.serving, *self.standby]
         for server in self.standby:
             server.config["swim.follow"] = list_of(self.serving)
@@ -178,9 +180,17 @@ class Run:
             return str(problem)
 
     def demote_standby(self):
-        reply = self.demote(self.rng.choice(self.standby.servers), self.serving)
+        reply = self.demote(self.rng.choice(list(filter(Server.alive, self.standby))), self.serving)
         self.note(f"DEMOTE: {reply}")
         return reply == "OK"
+
+    def demote_without_a_server(self):
+        absent = self.rng.choice(self.standby.servers)
+        self.note(f"down during the demotion ({absent})")
+        shut_down([absent])
+        is_demoted = self.demote_standby()
+        absent.start()
+        return is_demoted
 
     def disturb_in_pause(self, action):
         """The window is a few milliseconds long, so this watches the logs of the followers."""
@@ -265,7 +275,9 @@ class Run:
         is_forced = self.has_diverged = self.rng.random() < 0.5
         written_before = self.promote_by_force() if is_forced else self.promote_in_order()
         self.disturb(2)
-        self.insist(self.demote_standby, "the old cluster is demoted")
+        is_demoted = len(self.standby) > 1 and self.rng.random() < 0.3 and self.demote_without_a_server()
+        if not is_demoted:
+            self.insist(self.demote_standby, "the old cluster is demoted")
         if is_forced:
             self.excused |= set(acknowledged(writer for writer in self.writers if writer.server in self.standby)) - written_before
         self.disturb(1)

@@ -6,7 +6,7 @@ from expect import HOST
 from harness import Cluster, check, equal, load_keys, main, wait_until
 from lifecycle_operator import attempt
 from resp import SLOTS
-from test_follow import ON_DISK, command_takeover, follows
+from test_follow import ON_DISK, command_takeover, follows, list_of
 from test_newest_copy import shut_down
 from test_standby import KEYS, demote, promote_by_force, source_cluster, standby_of, wait_until_in_step, writable_halves
 from test_standby_disasters import fail_over_to_new_server, filled_native_source, wait_until_fenced
@@ -96,6 +96,30 @@ def test_emptied_servers_of_a_demoted_cluster_take_no_slots():
     equal((writable_halves(old), follower.call("DBSIZE")), ([], KEYS), "the slots that are served, and the follower's keys")
     demote(old, promoted)
     wait_until(lambda: all(follows(server, follower) for server in emptied), "they get a copy", 60)
+
+
+@pytest.mark.parametrize("returns", [True, False])
+def test_a_demotion_names_a_shard_that_is_down(returns):
+    asked, absent = source = source_cluster(2)
+    absent_id = absent.id()
+    promoted = standby_of(source, 2)
+    equal(command_takeover(promoted[0]), "OK", "the takeover")
+    wait_until(lambda: not any(node.slots() for node in asked.nodes().values()), "the old cluster has no slots")
+    shut_down(absent)
+    wait_until(lambda: "fail" in asked.nodes()[absent_id].flags, f"{asked} knows that {absent} is down")
+
+    def reply_to_demotion():
+        return attempt(asked.connect(timeout_s=30), "SWIM.FOLLOW", "DEMOTE", list_of(promoted).strip('"'))
+
+    reply = wait_until(reply_to_demotion, "DEMOTE", 60)
+    check(reply.startswith("OK, but") and f":{absent.port} " in reply, reply)
+    if returns:
+        absent.start()
+    else:
+        asked.call("CLUSTER", "FORGET", absent_id)
+    wait_until(lambda: reply_to_demotion() == "OK", "the repeated command is confirmed by every shard", 60)
+    if returns:
+        wait_until_in_step(source)
 
 
 def test_the_status_of_a_demoted_cluster_does_not_advise_to_empty_its_followers():

@@ -12,6 +12,10 @@ namespace vswim::core::cutover {
 
 namespace {
 
+constexpr const char* still_has_slots =
+    "ERR this cluster still has slots. Run SWIM.FOLLOW TAKEOVER in the other one first; if that was "
+    "forced, wait until it has reached and fenced this one, and remove lost servers with CLUSTER FORGET";
+
 Reply reply_of(const Coordinator::Outcome& outcome) {
   const auto warnings = joined(outcome.warnings, ". And ");
   if (!outcome.error.empty())
@@ -24,6 +28,42 @@ Reply reply_after_cutover(const LocalNode& local) {
     return Reply::error("ERR this cluster has no slots and follows no other one: see SWIM.FOLLOW DEMOTE");
   return local.leased() ? Reply::ok()
                         : Reply::error("ERR the shard of this server has no majority: see SWIM.STATUS");
+}
+
+std::vector<NodeId> silent_members(const LocalNode& local, const Reports& reports) {
+  auto nodes = live_members(local);
+  std::erase_if(nodes, [&](const NodeId& node) { return reports.contains(node); });
+  return nodes;
+}
+
+// A server that is down learns of the demotion from the log of its shard, but only if another member has recorded it there.
+std::vector<NodeId> undemoted_members(const LocalNode& local, const Reports& reports) {
+  const auto is_demoted = [&](const NodeId& node) {
+    return reports.contains(node) && reports.at(node).is_demoted;
+  };
+  auto nodes = live_members(local);
+  std::erase_if(nodes, is_demoted);
+  for (const auto& [shard, members] : local.view.shards()) {
+    const auto is_covered = [&](const NodeId& node) {
+      return is_demoted(node) || node == local.self() || local.view.is_alive(node);
+    };
+    if (std::ranges::none_of(members, is_covered)) nodes.insert(nodes.end(), members.begin(), members.end());
+  }
+  return nodes;
+}
+
+Reply reply_to_demotion(const LocalNode& local, const std::vector<NodeId>& pending) {
+  if (pending.empty()) return Reply::ok();
+  if (!unserved_slots(local).all()) return Reply::error(still_has_slots);
+  // The live members come first.
+  const NodeId& node = pending.front();
+  if (node == local.self() || local.view.is_alive(node))
+    return Reply::error("ERR " + local.name_of(node) +
+                        " has not confirmed it. Its shard may lack a majority, or it runs an older "
+                        "release: repeat this command");
+  return Reply{Reply::Simple{"OK, but " + local.name_of(node) +
+                             " is down, and its shard has not confirmed the demotion. Repeat this command "
+                             "when it is back, or remove it with CLUSTER FORGET"}};
 }
 
 }  // namespace
@@ -42,29 +82,21 @@ void FollowCommand::on_message(const NodeId& from, const Message& message) {
   if (coordinator_) coordinator_->on_report(from, report);
 }
 
-// Sends a request to every member until each report is `enough`, or the time is up. Then it replies to the client.
-void FollowCommand::poll(const Invocation& call, Request request, Duration timeout,
-                         bool (*enough)(const Report&),
-                         std::function<Reply(const Reports&, const std::vector<NodeId>& pending)> reply) {
+// Sends a request to the `awaited` members until there are none left, or the time is up. Then it replies to the client.
+void FollowCommand::poll(const Invocation& call, Request request, Duration timeout, Awaited awaited,
+                         std::function<Reply(const Reports&)> reply) {
   constexpr std::size_t most_polls = 100;  // Their clients may have gone.
   constexpr Duration repeat_interval = milliseconds(100);
   if (polls_.size() >= most_polls) polls_.clear();
   request.id = new_id();
-  const auto pending = [=, this] {
-    const auto& reports = polls_[request.id];
-    auto nodes = live_members(local_);
-    std::erase_if(nodes,
-                  [&](const NodeId& node) { return reports.contains(node) && enough(reports.at(node)); });
-    return nodes;
-  };
+  const auto pending = [=, this] { return awaited(local_, polls_[request.id]); };
   auto again = [=, reply = std::move(reply), next = Instant{}, this](const Invocation& kept,
                                                                      bool late) mutable {
     if (clock_.every(repeat_interval, next)) {
       for (const auto& node : pending()) send_message(node, request);
     }
-    const auto missing = pending();
-    if (!late && !missing.empty()) return false;
-    out_.reply(kept.ticket, reply(polls_[request.id], missing));
+    if (!late && !pending().empty()) return false;
+    out_.reply(kept.ticket, reply(polls_[request.id]));
     polls_.erase(request.id);
     return true;
   };
@@ -74,12 +106,11 @@ void FollowCommand::poll(const Invocation& call, Request request, Duration timeo
 void FollowCommand::report_command(const Invocation& call, bool json) {
   constexpr Duration timeout = milliseconds(300);
   // With `force` and no goal, the followers also report their slots.
-  poll(
-      call, {.force = uses_.following.topology() == nullptr}, timeout, [](const Report&) { return true; },
-      [json, plain = call.caller.resp < 3, this](const Reports& reports, const auto&) {
-        const auto readiness = uses_.assessor.assess(reports);
-        return json ? Reply::bulk(readiness_json(readiness)) : text_reply(readiness_text(readiness), plain);
-      });
+  poll(call, {.force = uses_.following.topology() == nullptr}, timeout, silent_members,
+       [json, plain = call.caller.resp < 3, this](const Reports& reports) {
+         const auto readiness = uses_.assessor.assess(reports);
+         return json ? Reply::bulk(readiness_json(readiness)) : text_reply(readiness_text(readiness), plain);
+       });
 }
 
 void FollowCommand::takeover_command(const Invocation& call, bool force) {
@@ -117,9 +148,6 @@ void FollowCommand::takeover_command(const Invocation& call, bool force) {
 void FollowCommand::demote_command(const Invocation& call) {
   constexpr Duration timeout = seconds(5);
   constexpr std::size_t most_servers = 1'000;
-  constexpr const char* has_slots =
-      "ERR this cluster still has slots. Run SWIM.FOLLOW TAKEOVER in the other one first; if that was "
-      "forced, wait until it has reached and fenced this one, and remove lost servers with CLUSTER FORGET";
   std::string list;
   for (std::size_t i = 2; i < call.arguments.size(); ++i) list += call.arguments[i] + ",";
   const auto servers = parse_addresses(list).value_or(std::vector<ServerAddress>{});
@@ -128,17 +156,11 @@ void FollowCommand::demote_command(const Invocation& call) {
         call.ticket,
         Reply::error("ERR DEMOTE takes 1 to 1000 servers of the other cluster, each as host:port"));
   if (!settings_.policy().can_be_demoted) return out_.refuse(call.ticket, "ERR a set cannot be demoted");
-  if (log_.slots().owns_any()) return out_.refuse(call.ticket, has_slots);
+  if (log_.slots().owns_any()) return out_.refuse(call.ticket, still_has_slots);
   demoting_client_ = call.ticket;
-  poll(
-      call, {.demote_to = servers}, timeout, [](const Report& report) { return report.is_demoted; },
-      [=, this](const Reports&, const std::vector<NodeId>& pending) {
-        if (pending.empty()) return Reply::ok();
-        if (!unserved_slots(local_).all()) return Reply::error(has_slots);
-        return Reply::error("ERR " + local_.name_of(pending.front()) +
-                            " has not confirmed it. Its shard may lack a majority, or it runs an older "
-                            "release: repeat this command");
-      });
+  poll(call, {.demote_to = servers}, timeout, undemoted_members, [this](const Reports& reports) {
+    return reply_to_demotion(local_, undemoted_members(local_, reports));
+  });
 }
 
 Reply FollowCommand::end_command() {

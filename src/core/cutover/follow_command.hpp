@@ -27,9 +27,11 @@ class FollowCommand : Component {
   void reset() { is_outcome_unread_ = false; }
 
  private:
+  using Awaited = std::vector<NodeId> (*)(const LocalNode&, const Reports&);
+
   std::uint64_t new_id();
-  void poll(const Invocation& call, Request request, Duration timeout, bool (*enough)(const Report&),
-            std::function<Reply(const Reports&, const std::vector<NodeId>& pending)> reply);
+  void poll(const Invocation& call, Request request, Duration timeout, Awaited awaited,
+            std::function<Reply(const Reports&)> reply);
   void report_command(const Invocation& call, bool json);
   void takeover_command(const Invocation& call, bool force);
   void demote_command(const Invocation& call);
