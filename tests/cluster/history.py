@@ -39,6 +39,15 @@ def now():
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
+def wall_clock_offset():
+    """The wall clock minus now(). Another thread may run between two readings, so the quickest of several tries counts."""
+    def measure():
+        before, wall, after = now(), time.time(), now()
+        return after - before, wall - before
+
+    return min(measure() for _ in range(5))[1]
+
+
 class Register:
     _next = 0
 
@@ -210,7 +219,7 @@ AGAIN = re.compile(r" (\d+ \w+ \d+ [\d:.]+) \S <swim> promoted: ")
 
 def said(server, pattern):
     """(when, match) of what of its log matches; the log's times are whole milliseconds."""
-    offset, found = time.time() - now(), []
+    offset, found = wall_clock_offset(), []
     for match in pattern.finditer(server.log_path.read_bytes().decode("latin-1")):  # a character is a byte
         at = datetime.strptime(match[1], "%d %b %Y %H:%M:%S.%f").timestamp() - offset
         if server.clock is not None:

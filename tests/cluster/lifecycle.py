@@ -24,7 +24,7 @@ import time
 
 from guest_modules import api_agrees_with_cluster_nodes
 from harness import VERSION, end_servers, say, wait_until
-from history import now
+from history import now, wall_clock_offset
 from judge import DONE, Finding, done
 from judge_clients import Crowd, Subject, Worker
 from lifecycle_addresses import AddressActions, addresses_of
@@ -403,7 +403,7 @@ class Run:
     def report(self):
         finding = self.findings[0]
         lines = self.events + [(o.sent, f"  {o.kind} {o.value or ''} at port {o.server[1]}") for o in finding.operations]
-        clock = time.time() - now()
+        clock = wall_clock_offset()
         stamped = [f"  {time.strftime('%T', time.localtime(clock + at))}.{(clock + at) % 1 * 1000:03.0f} {text}"
                    for at, text in sorted(lines)]
         # These may be the cause. For example, a client that stops at an unexpected reply looks like an outage.

@@ -4,10 +4,9 @@ import contextlib
 import json
 import math
 import re
-import time
 from collections import namedtuple
 
-from history import now
+from history import now, wall_clock_offset
 from judge import DONE, Finding
 from lifecycle_addresses import addresses_of
 from lifecycle_operator import attempt, happens, is_primary, region_of
@@ -39,7 +38,7 @@ def report_of(server):
 def reported_time(reply):
     """The time after which a promotion may lose writes, on the clock of the history."""
     found = re.search(r"Unix time (\d+) ms", reply)
-    return int(found[1]) / 1000 - time.time() + now() if found else -math.inf
+    return int(found[1]) / 1000 - wall_clock_offset() if found else -math.inf
 
 
 def moving_keys(reply, keys):

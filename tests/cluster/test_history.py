@@ -5,7 +5,7 @@ import pytest
 
 from harness import equal, main
 from history import EXECUTED, REPLICATED, Executed, History, Read, Term, Terms, Write, judge
-from history import NEVER
+from history import NEVER, wall_clock_offset
 
 pytestmark = pytest.mark.busy
 
@@ -70,6 +70,20 @@ def test_losses():
     acknowledged = [(3, "a", 8, 9), (4, "b", 11, 12)]
     equal(verdict(acknowledged)[1]["lost_unconfirmed"], 1, "never replicated")
     equal(verdict(acknowledged, traces=[("b", 3, 9, 0, REPLICATED)])[1]["lost_unconfirmed"], 0, "replicated in time")
+
+
+def test_a_delay_between_two_clock_readings_does_not_shift_the_times_of_a_log(monkeypatch):
+    delays, clock = [0.02], [100.0]
+
+    def wall_clock():
+        clock[0] += delays.pop() if delays else 0
+        return clock[0] + 5000
+
+    monkeypatch.setattr("history.now", lambda: clock[0])
+    monkeypatch.setattr("history.time.time", wall_clock)
+    offset = wall_clock_offset()
+    monkeypatch.undo()
+    equal(round(offset, 6), 5000, "the offset")
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ import pytest
 
 import judge_faults
 from harness import VERSION, Skipped, check, end_servers, main, say
-from history import now
+from history import wall_clock_offset
 from judge import JUDGES, counted
 from judge_clients import KINDS, Crowd, Worker
 from network import COMPANION, CROWD, OPERATOR
@@ -42,7 +42,7 @@ ORDERS = CHOSEN_ORDERS or ([None] if CHOSEN else [None, *judge_faults.ORDERS])
 
 def clock(moment):
     """As in the servers' logs."""
-    return datetime.fromtimestamp(time.time() - now() + moment).strftime("%H:%M:%S.%f")[:-3]
+    return datetime.fromtimestamp(wall_clock_offset() + moment).strftime("%H:%M:%S.%f")[:-3]
 
 
 def line_of(o, about):
