@@ -77,6 +77,7 @@ set_tests_properties(scenarios scenarios.sample PROPERTIES COST 1000) # Under a 
 vswim_pytest(seeds.fixed seeds tests/simulator/test_seeds.py -k fixed)
 set_tests_properties(seeds.fixed PROPERTIES TIMEOUT 7200) # It yields the processors to the server tests.
 vswim_pytest(seeds.fresh fresh tests/simulator/test_seeds.py -k fresh)
+set_tests_properties(seeds.fresh PROPERTIES TIMEOUT 14400) # It needs about an hour of processor time.
 if(VSWIM_MUTATIONS)
   vswim_pytest(scenario_claims "scenarios;mutations" tests/simulator/test_scenarios.py::test_scenario_fails_without_its_rules)
   vswim_test(mutations mutations ${PROJECT_SOURCE_DIR}/tools/mutations --limit 1800)
