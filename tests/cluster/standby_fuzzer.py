@@ -7,6 +7,7 @@ The operator does what docs/standby.md and the replies say. Clients write to eve
 The findings are a crash, a step that never succeeds, and a lost write. An orderly promotion may lose nothing. A forced one may
 lose what no server of the standby had, and what the old cluster has accepted before it could be demoted.
 """
+import contextlib
 import dataclasses
 import json
 import random
@@ -37,6 +38,10 @@ class Deployment:
     sizes: tuple  # the numbers of servers in the two clusters
     files: str
     requires_full_coverage: str
+
+
+class NoCopyLeft(Exception):
+    """The standby had no keys when its source was lost, and has rightly refused to take over. This ends a run."""
 
 
 def draw(rng):
@@ -78,6 +83,7 @@ class Run:
         self.writers = [Writer(server) for server in self.servers]
         self.excused = set()
         self.has_moved_keys = False  # since the standby was last in step
+        self.was_empty = False  # The standby had no keys at the last disaster, because it had been killed without a dump.
         self.has_diverged = False  # The standby may have far more keys than its source, and then asks before it drops them.
 
     def history(self):
@@ -171,6 +177,9 @@ class Run:
             bounds = [bound for part in missing[1].split(",") for bound in (part.split("-") * 2)[:2]]
             for server in list(filter(is_primary, self.standby))[:1]:
                 self.note(f"ADDSLOTSRANGE ({server}): {attempt(server, 'CLUSTER', 'ADDSLOTSRANGE', *bounds)}")
+        is_refused = reply.startswith("ERR nothing has changed: no server that can take over has a copy")
+        if force and is_refused and self.was_empty and not any(map(is_primary, self.standby)) and not keys_of(self.standby):
+            raise NoCopyLeft
         return reply.startswith("OK")
 
     def demote(self, server, other):
@@ -228,7 +237,9 @@ class Run:
             for server in old:
                 server.stop()
         written_before = set(acknowledged(self.writers))
-        self.excused |= written_before - keys_of(self.standby)
+        copied = keys_of(self.standby)
+        self.excused |= written_before - copied
+        self.was_empty = self.deployment.files == "dumps" and not copied
         if self.rng.random() < 0.3:
             self.note("the standby restarts")
             shut_down(self.standby)
@@ -295,6 +306,11 @@ class Run:
         # A follower that restarts without a single key cannot show that it has a copy, and FORCE rightly refuses it.
         self.insist(lambda: len({slot_of(key) for key in acknowledged(self.writers)}) == len(TAGS), "every shard has keys")
         self.standby.start()
+        with contextlib.suppress(NoCopyLeft):
+            self.take_turns()
+        check_server_logs()
+
+    def take_turns(self):
         for _ in range(PROMOTIONS):
             self.insist(self.is_in_step, "the standby is in step")
             self.has_diverged = self.has_moved_keys = False
@@ -303,7 +319,6 @@ class Run:
             self.check_writes()
         self.insist(self.is_in_step, "the standby is in step")
         self.check_writes()
-        check_server_logs()
 
 
 if __name__ == "__main__":
