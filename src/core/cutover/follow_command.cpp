@@ -43,10 +43,8 @@ std::vector<NodeId> undemoted_members(const LocalNode& local, const Reports& rep
   };
   auto nodes = live_members(local);
   std::erase_if(nodes, is_demoted);
+  const auto is_covered = [&](const NodeId& node) { return is_demoted(node) || is_live(local, node); };
   for (const auto& [shard, members] : local.view.shards()) {
-    const auto is_covered = [&](const NodeId& node) {
-      return is_demoted(node) || node == local.self() || local.view.is_alive(node);
-    };
     if (std::ranges::none_of(members, is_covered)) nodes.insert(nodes.end(), members.begin(), members.end());
   }
   return nodes;
@@ -55,13 +53,12 @@ std::vector<NodeId> undemoted_members(const LocalNode& local, const Reports& rep
 Reply reply_to_demotion(const LocalNode& local, const std::vector<NodeId>& pending) {
   if (pending.empty()) return Reply::ok();
   if (!unserved_slots(local).all()) return Reply::error(still_has_slots);
-  // The live members come first.
-  const NodeId& node = pending.front();
-  if (node == local.self() || local.view.is_alive(node))
-    return Reply::error("ERR " + local.name_of(node) +
+  const auto live = std::ranges::find_if(pending, [&](const NodeId& node) { return is_live(local, node); });
+  if (live != pending.end())
+    return Reply::error("ERR " + local.name_of(*live) +
                         " has not confirmed it. Its shard may lack a majority, or it runs an older "
                         "release: repeat this command");
-  return Reply{Reply::Simple{"OK, but " + local.name_of(node) +
+  return Reply{Reply::Simple{"OK, but " + local.name_of(pending.front()) +
                              " is down, and its shard has not confirmed the demotion. Repeat this command "
                              "when it is back, or remove it with CLUSTER FORGET"}};
 }

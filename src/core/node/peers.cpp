@@ -29,10 +29,14 @@ bool is_in_place_of(const LocalNode& local, const contract::Member& a, const con
 
 }  // namespace
 
+bool is_live(const LocalNode& local, const NodeId& node) {
+  return node == local.self() || local.view.is_alive(node);
+}
+
 std::vector<NodeId> live_members(const LocalNode& local) {
   std::vector<NodeId> nodes;
   for (const auto& [id, member] : local.view.members()) {
-    if (id == local.self() || local.view.is_alive(id)) nodes.push_back(id);
+    if (is_live(local, id)) nodes.push_back(id);
   }
   return nodes;
 }

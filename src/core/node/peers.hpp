@@ -5,7 +5,8 @@
 
 namespace vswim::core {
 
-std::vector<NodeId> live_members(const LocalNode& local);  // of the whole cluster, including this node
+bool is_live(const LocalNode& local, const NodeId& node);  // This node always counts as live.
+std::vector<NodeId> live_members(const LocalNode& local);  // of the whole cluster
 // Returns the other members of this shard that a server may be. An address translation may hide its host. In that case its port
 // decides, unless `is_exact` is set.
 std::vector<NodeId> members_at(const LocalNode& local, const ServerAddress& server, bool is_exact);
