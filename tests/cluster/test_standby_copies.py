@@ -235,6 +235,32 @@ def test_a_follower_that_restarts_empty_asks_its_replicas_before_it_copies_an_em
     equal(source[0].fields("INFO", "stats")["sync_full"], "0", "full syncs from the empty source")
 
 
+@pytest.mark.parametrize("choice", ["keep", "discard"])
+def test_a_refusal_outlasts_the_copy_of_the_follower(choice):
+    source = filled_native_source(1, {"save": '""'})
+    standby, follower, (holder, other) = shard_of(source, 3)
+    holder.save()
+    restart_without_data(source[0])
+    says(follower, "may have restarted without its data")
+    follower.runs_longer_than(1, "it has recorded its refusal")
+    standby.kill()
+    for server in (follower, other):
+        restart_without_data(server)
+    says(follower, "another server of that shard may have one")
+    equal(source[0].fields("INFO", "stats")["sync_full"], "0", "full syncs from the empty source")
+    if choice == "keep":
+        holder.start()
+        source.kill()
+        wait_until(lambda: command_takeover(holder, "FORCE").startswith("OK"), "the standby is promoted", 60)
+        wait_until(lambda: key_counts(standby) == [KEYS], "every server has the earlier copy", 60)
+    else:
+        wait_until(lambda: attempt(source[0], "SET", "first", "write"), "the source serves again")
+        equal(follower.call("SWIM.FOLLOW", "RESYNC"), "OK", "RESYNC")
+        wait_until_in_step(standby)
+        holder.start()
+        wait_until(lambda: key_counts(standby) == [1], "every server has the data of the source", 60)
+
+
 def reassign_a_follower():
     """Returns the source's primaries, its keys and the standby, as soon as a follower has changed to a new shard.
 

@@ -84,7 +84,8 @@ bool Safeguards::may_be_outdated(const source::Shard& shard) const {
   return shard.continues(engine_.history) || std::max<std::uint64_t>(shard.offset, 1) < engine_.offset;
 }
 
-// A former follower has refused the source, and this one has nothing but what that source has sent. It would overwrite the other.
+// This shard has refused the source, and its follower has since been replaced or has restarted empty. It now has nothing but what
+// that source has sent, and would overwrite the earlier copy that another member may have.
 bool Safeguards::another_member_withholds() const {
   const auto* record = source_record(local_);
   return record != nullptr && !record->refused_history.empty() && !local_.only_member() && withholds_copy() &&
@@ -186,9 +187,9 @@ std::string Safeguards::why_source_is_refused() const {
            "SWIM.FOLLOW DEMOTE, or SWIM.FOLLOW RESYNC at the follower";
   if (another_member_withholds())
     return shard->primary.text() +
-           " may have restarted without its data, and a former follower has kept the earlier copy. To use "
-           "that copy, start its server, stop the source and run SWIM.FOLLOW TAKEOVER FORCE; to discard it, "
-           "run SWIM.FOLLOW RESYNC at the follower";
+           " may have restarted without its data. Its follower has no earlier copy, but another server of "
+           "that shard may have one. To use that copy, start its server, stop the source and run SWIM.FOLLOW "
+           "TAKEOVER FORCE; to discard it, run SWIM.FOLLOW RESYNC at the follower";
   const auto theirs = std::to_string(shard->keys), own = std::to_string(engine_.keys);
   if (engine_.loaded_append_only && copy_.is_as_loaded())
     return shard->primary.text() + " has " + theirs + " keys, and its follower keeps the " + own +

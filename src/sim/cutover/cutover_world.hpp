@@ -148,9 +148,12 @@ struct CutoverWorld {
       cluster_.call(index, {"FOLLOW", "RESYNC"});
   }
 
-  // A follower that has loaded an append-only file cannot tell whether the source has lost data meanwhile.
+  // A follower that has loaded an append-only file cannot tell whether the source has lost data meanwhile. Its refusal also
+  // holds after it has lost that file.
   void vouch_for_source() {
-    if (ask({}).find("of its append-only file") == std::string::npos) return;
+    const auto status = ask({});
+    const auto says = [&](const char* text) { return status.find(text) != std::string::npos; };
+    if (!says("of its append-only file") && !says("Its follower has no earlier copy")) return;
     for (NodeIndex index = 0; index < cluster_.size(); ++index) cluster_.call(index, {"FOLLOW", "RESYNC"});
   }
 
