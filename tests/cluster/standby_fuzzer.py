@@ -7,7 +7,6 @@ The operator does what docs/standby.md and the replies say. Clients write to eve
 The findings are a crash, a step that never succeeds, and a lost write. An orderly promotion may lose nothing. A forced one may
 lose what no server of the standby had, and what the old cluster has accepted before it could be demoted.
 """
-import contextlib
 import dataclasses
 import json
 import random
@@ -40,10 +39,6 @@ class Deployment:
     requires_full_coverage: str
 
 
-class NoCopyLeft(Exception):
-    """The standby had no keys when its source was lost, and has rightly refused to take over. This ends a run."""
-
-
 def draw(rng):
     shards = rng.randint(1, 2)
     sizes = tuple(rng.randint(shards, shards + 2) for _ in range(2))
@@ -71,6 +66,11 @@ def shut_down(servers):
         server.wait_exit()
 
 
+def revive(servers):
+    for server in servers:
+        server.cont() if server.alive() else server.start()
+
+
 class Run:
     def __init__(self, seed):
         self.rng, self.events = random.Random(seed), []
@@ -83,7 +83,7 @@ class Run:
         self.writers = [Writer(server) for server in self.servers]
         self.excused = set()
         self.has_moved_keys = False  # since the standby was last in step
-        self.was_empty = False  # The standby had no keys at the last disaster, because it had been killed without a dump.
+        self.killed = set()  # since the standby was last in step
         self.has_diverged = False  # The standby may have far more keys than its source, and then asks before it drops them.
 
     def history(self):
@@ -111,6 +111,7 @@ class Run:
             server.call("CLIENT", "PAUSE", 1000, "WRITE")
         if server in self.standby or not is_primary(server):
             server.kill()
+            self.killed.add(server)
             server.start()
 
     def restart_all(self, server):
@@ -163,6 +164,15 @@ class Run:
             self.resync_where_asked()
         return all(has_its_place(server) and report_of(server).get("state") == "ready" for server in self.standby)
 
+    def await_keys(self):
+        """A follower that restarts without a single key cannot show that it has a copy, and FORCE rightly refuses it."""
+        self.insist(lambda: len(set(map(slot_of, keys_of(self.serving)))) == len(TAGS), "every shard has keys")
+
+    def await_standby(self):
+        self.insist(self.is_in_step, "the standby is in step")
+        self.has_diverged = self.has_moved_keys = False
+        self.killed.clear()
+
     def take_over(self, *force):
         reply = command_takeover(self.rng.choice(self.standby.servers), *force)
         self.note(f"TAKEOVER {' '.join(force)}: {reply}")
@@ -177,9 +187,6 @@ class Run:
             bounds = [bound for part in missing[1].split(",") for bound in (part.split("-") * 2)[:2]]
             for server in list(filter(is_primary, self.standby))[:1]:
                 self.note(f"ADDSLOTSRANGE ({server}): {attempt(server, 'CLUSTER', 'ADDSLOTSRANGE', *bounds)}")
-        is_refused = reply.startswith("ERR nothing has changed: no server that can take over has a copy")
-        if force and is_refused and self.was_empty and not any(map(is_primary, self.standby)) and not keys_of(self.standby):
-            raise NoCopyLeft
         return reply.startswith("OK")
 
     def demote(self, server, other):
@@ -239,7 +246,13 @@ class Run:
         written_before = set(acknowledged(self.writers))
         copied = keys_of(self.standby)
         self.excused |= written_before - copied
-        self.was_empty = self.deployment.files == "dumps" and not copied
+        if not copied and self.deployment.files == "dumps" and self.killed.intersection(self.standby):
+            self.note("a kill has left the standby without a copy, so the source is restored")
+            revive(old)
+            self.await_keys()
+            self.await_standby()
+            self.has_diverged = True
+            return self.promote_by_force()
         if self.rng.random() < 0.3:
             self.note("the standby restarts")
             shut_down(self.standby)
@@ -250,8 +263,7 @@ class Run:
             self.empty_a_shard()
         if self.rng.random() < 0.3:
             self.lose_majority()
-        for server in old:
-            server.cont() if server.alive() else server.start()
+        revive(old)
         return written_before
 
     def empty_a_shard(self):
@@ -303,22 +315,16 @@ class Run:
                                                           for i, one in enumerate(self.serving[shards:])])
         for writer in self.writers:
             writer.start()
-        # A follower that restarts without a single key cannot show that it has a copy, and FORCE rightly refuses it.
-        self.insist(lambda: len({slot_of(key) for key in acknowledged(self.writers)}) == len(TAGS), "every shard has keys")
+        self.await_keys()
         self.standby.start()
-        with contextlib.suppress(NoCopyLeft):
-            self.take_turns()
-        check_server_logs()
-
-    def take_turns(self):
         for _ in range(PROMOTIONS):
-            self.insist(self.is_in_step, "the standby is in step")
-            self.has_diverged = self.has_moved_keys = False
+            self.await_standby()
             self.disturb(3)
             self.promote()
             self.check_writes()
-        self.insist(self.is_in_step, "the standby is in step")
+        self.await_standby()
         self.check_writes()
+        check_server_logs()
 
 
 if __name__ == "__main__":
