@@ -13,6 +13,7 @@ from harness import main
 from processes import new_folder, spawn
 from resp import RespError, slot_of
 from servers import Server
+from test_migrate_slots import migrate, wait_ended
 
 pytestmark = [pytest.mark.module_only("it starts native servers itself"), pytest.mark.also_on("8")]
 
@@ -80,7 +81,7 @@ def test_a_query_finds_every_document_through_a_failover_and_a_reshard():
     old.start()
     cluster.wait_ok()
 
-    first.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 2999, "NODE", second.id())
+    wait_ended(first, migrate(first, second, (0, 2999)))
     wait_until(lambda: cluster.shard_of(2999)[0] is second, "the slots have moved")
     cluster.wait_ok()
     check_all_are_found(cluster, "after MIGRATESLOTS")

@@ -18,6 +18,7 @@ from harness import HOST, Cluster, Skipped, check, equal, main, new_folder, say,
 from processes import spawn
 from resp import tag_of
 from rounds import option
+from test_migrate_slots import migrate, wait_ended
 from test_stale_multi import PYTHON_REDIS
 from test_watch import fail_over
 
@@ -102,7 +103,7 @@ def test_loops_count_through_failovers_and_a_reshard(library, config):
             fail_over(old, new)
             old, new = new, old
             wait_for_owner(old)
-        old.call("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", other.id())
+        wait_ended(old, migrate(old, other, (SLOT, SLOT)))
         wait_for_owner(other)
         for loop in loops:
             loop.check_errors(NATIVE_ERRORS.get(library, ()))
