@@ -230,8 +230,22 @@ class Run:
         self.insist(self.take_over, "the standby takes over")
         self.serving, self.standby = self.standby, self.serving
 
+    def empty_standby_refuses(self):
+        """It may take over only if it has copied a surviving server in the meantime."""
+        reply = command_takeover(self.rng.choice(self.standby.servers), "FORCE")
+        self.note(f"TAKEOVER FORCE without a copy: {reply}")
+        check(not reply.startswith("OK") or keys_of(self.standby), "a standby without keys has been promoted")
+        return not reply.startswith("OK")
+
+    def restore_source(self):
+        self.note("the source is restored")
+        revive(self.serving)
+        self.await_keys()
+        self.await_standby()
+
     def promote_by_force(self):
         disaster, old = self.rng.choice(DISASTERS), self.serving
+        self.has_diverged = True
         self.note(f"disaster: {disaster}")
         if disaster == "shutdown":
             shut_down(old)
@@ -245,14 +259,13 @@ class Run:
                 server.stop()
         written_before = set(acknowledged(self.writers))
         copied = keys_of(self.standby)
-        self.excused |= written_before - copied
-        if not copied and self.deployment.files == "dumps" and self.killed.intersection(self.standby):
-            self.note("a kill has left the standby without a copy, so the source is restored")
-            revive(old)
-            self.await_keys()
-            self.await_standby()
-            self.has_diverged = True
+        is_emptied = not copied and self.deployment.files == "dumps" and self.killed.intersection(self.standby)
+        if is_emptied and self.empty_standby_refuses():
+            if disaster in ("kill", "one survives"):  # The killed servers have only their last dumps.
+                self.excused |= written_before
+            self.restore_source()
             return self.promote_by_force()
+        self.excused |= written_before - copied
         if self.rng.random() < 0.3:
             self.note("the standby restarts")
             shut_down(self.standby)
@@ -295,7 +308,7 @@ class Run:
             server.cont()
 
     def promote(self):
-        is_forced = self.has_diverged = self.rng.random() < 0.5
+        is_forced = self.rng.random() < 0.5
         written_before = self.promote_by_force() if is_forced else self.promote_in_order()
         self.disturb(2)
         is_demoted = len(self.standby) > 1 and self.rng.random() < 0.3 and self.demote_without_a_server()
