@@ -242,7 +242,8 @@ def test_a_refusal_outlasts_the_copy_of_the_follower(choice):
     holder.save()
     restart_without_data(source[0])
     says(follower, "may have restarted without its data")
-    follower.runs_longer_than(1, "it has recorded its refusal")
+    record = f"refused={source[0].replication()['master_replid']}".encode()
+    wait_until(lambda: all(record in (server.folder / "nodes.conf.swim").read_bytes() for server in standby), "it is recorded")
     standby.kill()
     for server in (follower, other):
         restart_without_data(server)
