@@ -4,8 +4,8 @@
 All libraries write at once (tests/cluster/library_writers.py), and replication is asynchronous on both sides. A time is the
 longest pause between two acknowledged writes during one failover; 10 ms of it are the writer's own. Errors and lost writes are
 sums. `kill` is kill -9 of the primary, `planned` SENTINEL FAILOVER, `coordinated` the same with COORDINATED, which stock
-Sentinel has from 9.0 on and which makes no difference to a set. Before that: what the arbiter and one stock Sentinel take at
-rest.
+Sentinel has from 9.0 on and which makes no difference to a set. Before that: what the arbiter and one stock Sentinel take to
+start and at rest. The arbiter's figures include its keeper.
 """
 import argparse
 import collections
@@ -55,10 +55,17 @@ def restarted_with_keeper(server):
     return [server, *(types.SimpleNamespace(pid=pid) for pid in keeper.values())]
 
 
+def cpu_ms_so_far(processes: list[int]) -> float:
+    return round(1000 * sum(thread.seconds for thread in so_far(processes).values()), 1)
+
+
 def at_rest(sides, seconds):
     ours = sides["set"]()
     arbiter = restarted_with_keeper(ours.third)
+    start_ms = {"set": cpu_ms_so_far([one.pid for one in arbiter])}
     stock = sides["stock"]()
+    stock.named()  # This waits until the third Sentinel answers.
+    start_ms["stock"] = cpu_ms_so_far([stock.third.pid])
     processes = {"set": [one.pid for one in arbiter], "stock": [stock.third.pid]}
     for watched in (ours, stock):
         watched.settled()
@@ -67,7 +74,7 @@ def at_rest(sides, seconds):
     for side, own in processes.items():
         yield {
             "side": side, "processes": len(own), "private_mb": round(sum(map(private_bytes, own)) / 1e6, 1),
-            "cpu_s_a_minute": round(above(since(before[side], own), 1, seconds)["cpu_s"], 3),
+            "cpu_s_a_minute": round(above(since(before[side], own), 1, seconds)["cpu_s"], 3), "start_cpu_ms": start_ms[side],
         }  # fmt: skip
     end_servers()
 
@@ -100,7 +107,8 @@ def show(rows, rest):
     head = dict.fromkeys(f"{row['side']}: {row['cause']} ({len(row['ms'])})" for row in rows)
     print("\nmedian, longest in ms; errors; lost\n")
     print(table(["library", *head], *([library, *own] for library, own in cells.items())), end="\n\n")
-    print(table(["the third at rest", "processes", "private MB", "CPU seconds a minute"], *(one.values() for one in rest)))
+    columns = ["the third at rest", "processes", "private MB", "CPU seconds a minute", "CPU ms to start"]
+    print(table(columns, *(one.values() for one in rest)))
 
 
 def main():
