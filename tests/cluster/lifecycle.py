@@ -280,7 +280,10 @@ class Run:
             draining = {attempt(server, self.operator.cluster, "MYID") for server in self.operator.servers_that_can_be_drained()}
             return all(node["answers"] for node in nodes) and placed & draining
 
-        if not happens(lambda: not is_stuck(), DRAIN_LIMIT_S):
+        def finishes():
+            return happens(lambda: not is_stuck(), DRAIN_LIMIT_S)
+
+        if not finishes() and not (self.operator.follow_drain_advice(self.status() or "") and finishes()):
             self.findings.append(Finding("not_drained", f"a draining server still has data:\n{self.status()}", []))
 
     def may_move_on(self):

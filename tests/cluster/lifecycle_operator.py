@@ -458,9 +458,12 @@ class Operator(SidecarActions, ScalingActions):
 
     def add(self, beside=None):
         if len(self.servers) < self.deployment.most_servers():
-            server = self.new_server({"swim.region": region_of(beside)} if beside and region_of(beside) else {})
-            self.publish_addresses()
-            self.launch([server])
+            self.add_in_region(beside and region_of(beside))
+
+    def add_in_region(self, region):
+        server = self.new_server({"swim.region": region} if region else {})
+        self.publish_addresses()
+        self.launch([server])
 
     def migrate(self, number):
         """Moves one subject's slot to the next primary, so that repeating the action brings it back."""

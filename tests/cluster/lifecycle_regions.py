@@ -11,6 +11,7 @@ from judge import DONE, Finding
 from lifecycle_addresses import addresses_of
 from lifecycle_operator import attempt, happens, is_primary, region_of
 from lifecycle_oracle import Loss, Promotion
+from lifecycle_scaling import is_draining
 from resp import RespError, slot_of
 
 SWITCHOVER_S = 2  # The votes and the home follow a new primary within this time.
@@ -159,6 +160,20 @@ class RegionActions:
             return staying >= self.shards_to_keep() * (2 if self.deployment.confirmed == "yes" else 1)
 
         return [server for server in draining if not region_of(server) or has_relief(server)]
+
+    def follow_drain_advice(self, status):
+        """Adds the servers that a region needs to keep a copy of each shard, and returns whether there were any.
+
+        No shard gives up its last copy in a region, or its last replica at home, to relieve another one. So a drain may wait
+        although the cluster has enough servers in total.
+        """
+        def is_too_small(region):
+            return sum(not is_draining(server) for server in self.servers_in(region)) < self.present_shards()
+
+        regions = list(filter(is_too_small, re.findall(r"has another copy in region (\w+)", status)))
+        for region in regions:
+            self.add_in_region(region)
+        return bool(regions)
 
     # -- actions
 
