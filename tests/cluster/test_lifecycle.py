@@ -180,6 +180,14 @@ PINNED = {
         lose_region primary 0
         promote 0
         return_region""",
+    "promotion_of_a_replica_whose_disk_has_failed": """
+        shards=2 replicas=1 files=dumps regions=eeww
+        save primary 0
+        wait 1
+        lose_region primary 0
+        fail_disk replica 0
+        promote 0
+        return_region""",
     "lost_region_during_growth": """
         shards=1 replicas=1 files=always rebalance=yes regions=ew
         scale_up 1

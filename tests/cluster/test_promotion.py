@@ -3,6 +3,7 @@
 import contextlib
 import json
 import os
+import re
 import shutil
 import time
 
@@ -384,6 +385,44 @@ def test_one_takeover_is_enough_if_the_successor_is_lost_and_the_old_home_is_bac
         wait_for_status(survivor, "continue with a copy from before the takeover", "in sync")
         equal(survivor.call("CLUSTER", "FAILOVER", "TAKEOVER"), "OK", "TAKEOVER")
         equal(wait_until(lambda: survivor.call("GET", "key"), "the survivor serves", LIMIT_S), "value", "the key")
+
+
+def interrupt_a_promotion(cluster):
+    """The promoted server cannot replace its state file, so it stops right after it has left its shard. It alone has the key."""
+    home, promoted, bystander = cluster
+    cluster.assemble([home, promoted], [bystander]).wait_homes(cluster.east, cluster.west)
+    wait_until(lambda: home.call("SET", tag_of(1), "older"), "a write")
+    home.save()
+    home.call("SET", tag_of(0), "value")
+    cluster.wait_replicated()
+    home.lose()
+    obstacle = promoted.folder / "nodes.conf.swim.new"
+    obstacle.mkdir()
+    move(promoted, *PROMOTE)
+    wait_until(lambda: "the state file cannot be written any more" in promoted.log(), "the promotion fails", LIMIT_S)
+    obstacle.rmdir()
+    home.start()
+    wait_until(lambda: re.search("so it waits for remote replicas|resuming as primary", home.log()), "the home decides", LIMIT_S)
+    check(isinstance(home.ask("GET", tag_of(0)), Exception), "the home serves its old dump")
+    wait_for_status(home, "cannot be reached and may be newer", f"{home.port} CLUSTER FAILOVER FORCE")
+    return home, promoted
+
+
+def test_a_home_with_an_old_dump_waits_for_a_replica_whose_promotion_was_interrupted():
+    with TwoRegions(1, 2, {"save": '""'}) as cluster:
+        home, promoted = interrupt_a_promotion(cluster)
+        promoted.save()
+        promoted.kill()
+        promoted.start()
+        equal(wait_until(lambda: promoted.call("GET", tag_of(0)), "the promotion is completed", LIMIT_S), "value", "the key")
+        wait_until(lambda: follows(home, promoted), "the former home is a replica", LIMIT_S)
+
+
+def test_a_home_can_be_forced_to_continue_after_an_interrupted_promotion():
+    with TwoRegions(1, 2, {"save": '""'}) as cluster:
+        home, _ = interrupt_a_promotion(cluster)
+        equal(home.call("CLUSTER", "FAILOVER", "FORCE"), "OK", "FORCE")
+        equal(wait_until(lambda: home.call("GET", tag_of(1)), "the home serves", LIMIT_S), "older", "the key in its dump")
 
 
 def keeps_newer_remote_copy(cluster, restarted, remote):

@@ -4,6 +4,7 @@
 #include "base/mutation.hpp"
 #include "core/failover/eligibility.hpp"
 #include "core/failover/kinship.hpp"
+#include "core/failover/rival_takeovers.hpp"
 #include "core/node/peers.hpp"
 
 namespace vswim::core {
@@ -36,6 +37,12 @@ bool comes_from_replaced_shard(const LocalNode& local, const contract::Member& m
          successor_of(local, member.shard) == local.shard();
 }
 
+// A replica leaves its shard to be promoted, and may fail before it has announced the new one. It still has this shard's data.
+bool has_left_to_take_over(const LocalNode& local, const NodeId& node) {
+  const auto intent = intent_of(local, node);
+  return intent && intent->of == local.shard() && VSWIM_RULE(region_restart_interrupted);
+}
+
 }  // namespace
 
 bool may_be_in_another_region(const LocalNode& local, const NodeId& node) {
@@ -50,9 +57,10 @@ std::vector<NodeId> awaited_remote_copies(const LocalNode& local,
   if (!may_have_loaded_old_data(local) || !local.log.slots().owns_any()) return awaited;
   const bool needs_former_home = lacks_promoted_data(local);
   for (const auto& [node, member] : local.view.members()) {
-    const bool may_have_copy =
-        member.shard == local.shard() || (needs_former_home && comes_from_replaced_shard(local, member));
-    if (!may_have_copy || !may_be_in_another_region(local, node) || !is_silent(node)) continue;
+    if (!may_be_in_another_region(local, node) || !is_silent(node)) continue;
+    const bool may_have_copy = member.shard == local.shard() || has_left_to_take_over(local, node) ||
+                               (needs_former_home && comes_from_replaced_shard(local, member));
+    if (!may_have_copy) continue;
     const bool has_lost_its_disk = member.health != contract::Health::ok && replacement_of(local, member);
     if (!has_lost_its_disk && VSWIM_RULE(region_restart_snapshot)) awaited.push_back(node);
   }
