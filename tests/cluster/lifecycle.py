@@ -218,7 +218,8 @@ class Run:
         """The replica still works, but would not after a failover."""
         def is_noticed():
             is_replica = (attempt(server, "ROLE") or ["slave"])[0] == "slave"  # A drained server has left its shard.
-            return not server.alive() or not is_replica or not self.status().startswith("OK")
+            has_failed = not server.alive() or self.operator.is_out_of_cluster(server)
+            return has_failed or not is_replica or not self.status().startswith("OK")
 
         if not happens(is_noticed, RECOVERY_LIMIT_S):
             self.findings.append(Finding("hidden_risk", f"the status is still OK after {name} at the replica {server}", []))

@@ -398,6 +398,10 @@ class Operator(SidecarActions, ScalingActions):
         """Nothing fails until the server next needs room. It keeps its save points, so that it may never notice."""
         self.disks.fill(server)
 
+    def is_out_of_cluster(self, server):
+        """It still runs, but the others treat it as failed."""
+        return server.alive() and "the state file cannot be written any more" in self.log_of_process(server)
+
     def mend(self, server):
         """As docs/recovering.md says: make room and run BGSAVE, or restart a server that could not write its state file."""
         def has_saved():
@@ -407,7 +411,7 @@ class Operator(SidecarActions, ScalingActions):
 
         was_failed = server in self.disks.failed
         self.disks.mend(server)
-        if server.alive() and "the state file cannot be written any more" in self.log_of_process(server):
+        if self.is_out_of_cluster(server):
             self.restart(server)
         elif was_failed or "rdb_last_bgsave_status:err" in (attempt(server, "INFO", "persistence") or ""):
             happens(has_saved, SAVE_LIMIT_S)
